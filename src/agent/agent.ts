@@ -12,6 +12,7 @@ import {
   type SessionMessage,
 } from '../api/index.js';
 import {
+  aborted,
   backOffMs,
   canceled,
   Code,
@@ -28,6 +29,7 @@ import {
 import type { CsiPlugins } from '../rpc/index.js';
 import { abilityLabels, PROTOCOL_LEVEL, HOOKS_ABILITY } from '../specs/abilities.js';
 import { NetworkAttachments } from './attachments.js';
+import { clearNode } from './clear-node.js';
 import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
@@ -110,6 +112,8 @@ export class Agent implements Component {
   #resolveReady!: () => void;
   #rejectReady!: (reason: unknown) => void;
   #wasReady = false;
+  /** Set once this node is known to be removed from its swarm. */
+  #removal: { readonly nodeId: string; readonly cleared: PromiseWithResolvers<void> } | undefined;
   #description: NodeDescription | undefined;
   /** Failed attempts in a row to reach the executor. */
   #absences = 0;
@@ -231,12 +235,23 @@ export class Agent implements Component {
     this.#session?.abort(canceled('the former session'));
   }
 
-  async #sessions(signal: AbortSignal): Promise<never> {
-    while (!this.#copy.isSet) {
+  /**
+   * Call it when the node was removed from its swarm. The agent begins no more sessions. Resolves when it has removed
+   * all tasks and networks, and never if it ends before that.
+   */
+  clear(nodeId: string): Promise<void> {
+    this.#removal ??= { nodeId, cleared: Promise.withResolvers() };
+    this.#session?.abort(canceled('the session of a removed node'));
+    return this.#removal.cleared.promise;
+  }
+
+  async #sessions(signal: AbortSignal): Promise<void> {
+    while (!this.#copy.isSet && this.#removal === undefined) {
       signal.throwIfAborted();
       if (this.#absences >= ABSENCES_MAX) await this.#describeAtLast(signal);
       const waitMs = backOffMs(this.#failures, SESSION_BACK_OFF, this.#deps.random);
       if (waitMs > 0) await sleep(this.#deps.clock, waitMs, signal);
+      if (this.#removal !== undefined) break;
       using life = new LinkedController(signal);
       this.#session = life;
       this.#registered = false;
@@ -260,6 +275,13 @@ export class Agent implements Component {
           'session failed',
         );
       }
+    }
+    if (this.#removal !== undefined) {
+      // Further news would start the networks again.
+      this.#news = undefined;
+      await clearNode(this.#removal.nodeId, { ...this.#deps, worker: this.#worker }, signal);
+      this.#removal.cleared.resolve();
+      return aborted(signal);
     }
     await this.#worker.assign([], signal);
     return this.#copy.report(this.#description?.hostname ?? '', signal);
@@ -333,7 +355,7 @@ export class Agent implements Component {
     }
   }
 
-  /** Passes the managers, the node and the network keys of the newest session message to the executor. */
+  /** Passes the managers, the node, the network keys and the network news of the newest session message to the executor. */
   async #takeNews(signal: AbortSignal): Promise<never> {
     const { clock, otherNodes } = this.#deps;
     const seeds = new GossipSeeds(otherNodes);
@@ -342,6 +364,7 @@ export class Agent implements Component {
       const news = this.#news;
       if (news === undefined) continue;
       this.#setManagers(seeds.at(news.managers, clock.monotonicMs()));
+      this.#deps.executor.setNetworkNews?.(news.networkNews);
       await this.#configure(news.node, signal);
       await this.#setKeys(news.networkBootstrapKeys, signal);
     }

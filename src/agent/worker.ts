@@ -195,6 +195,11 @@ export class Worker {
     });
   }
 
+  /** Resolves when the removals that have begun are over. */
+  async untilRemoved(signal: AbortSignal): Promise<void> {
+    await orAborted(Promise.all([...this.#removals.values()].map(({ ended }) => ended)), signal);
+  }
+
   /** All tasks of this node, with their current status. */
   *tasks(): Generator<WorkerTask, void, undefined> {
     for (const { manager, task } of this.#tasks.values()) {

@@ -23,6 +23,7 @@ export type FindingCode =
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
   | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup' | 'backup-pending' | 'backup-test-overdue'
   | 'nodes-not-ready' | 'node-copied' | 'node-disk-full' | 'network-problem' | 'more-network-problems'
+  | 'removed-node-active'
   | 'crashed' | 'feature-failed' | 'check-failed' | 'history-damaged' | 'history-unwritten'
   | 'no-leader' | 'quorum-lost' | 'manager-unreachable' | 'no-margin' | 'even-number' | 'too-many-managers'
   | 'manager-moved' | 'manager-needs-recovery' | 'manager-diverged' | 'manager-stuck' | 'manager-cannot-join'

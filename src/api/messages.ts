@@ -46,6 +46,7 @@ export * from './gen/swarmkit/v1/handbacks_pb.js';
 export * from './gen/swarmkit/v1/heartbeats_pb.js';
 export * from './gen/swarmkit/v1/images_pb.js';
 export * from './gen/swarmkit/v1/inventory_pb.js';
+export * from './gen/swarmkit/v1/lost_nodes_pb.js';
 export * from './gen/swarmkit/v1/network_options_pb.js';
 export * from './gen/swarmkit/v1/notes_pb.js';
 export * from './gen/swarmkit/v1/standby_pb.js';

@@ -25,15 +25,16 @@ export interface ProblemReport {
 
 /** Cuts a node's problems to what an agent sends and a leader keeps. */
 export function limitProblems(
-  problems: readonly (Pick<ReportedProblem, 'taskIds' | 'reason' | 'since'> & ReportedRemedy)[],
+  problems: readonly (Pick<ReportedProblem, 'taskIds' | 'reason' | 'since' | 'removedNodeName'> & ReportedRemedy)[],
 ): ReportedProblem[] {
-  return problems.slice(0, PROBLEMS_MAX).map(({ taskIds, reason, remedy, steps, since }) =>
+  return problems.slice(0, PROBLEMS_MAX).map(({ taskIds, reason, remedy, steps, since, removedNodeName }) =>
     create(ReportedProblemSchema, {
       taskIds: taskIds.slice(0, TASKS_MAX).filter((id) => id.length <= ID_CHARACTERS_MAX),
       reason: shortenReported(reason),
       remedy: shortenReported(remedy),
       steps: limitSteps(steps),
       since: timestampFromMs(Math.floor(msFromTimestamp(since))),
+      ...(removedNodeName !== undefined && { removedNodeName: shortenReported(removedNodeName) }),
     }),
   );
 }

@@ -6,8 +6,9 @@ import { Broadcasts } from './broadcasts.js';
 import { Budget } from './budget.js';
 import { Confirmer } from './confirmer.js';
 import { Exchanges } from './exchanges.js';
+import { KeyForwarder } from './key-forwarder.js';
 import { Keyring, type GossipCipher } from './keyring.js';
-import { hasAdditions, memberAddress, Members, OWN_META, type GossipMember } from './members.js';
+import { hasAdditions, memberAddress, Members, nodeIdOf, ownMeta, type GossipMember } from './members.js';
 import { addressBytes } from './messages.js';
 import { GOSSIP_PORT } from './port.js';
 import { Prober } from './prober.js';
@@ -38,6 +39,8 @@ const VERSIONS = Uint8Array.of(1, 5, 2, 0, 0, 0);
 export interface GossipOptions {
   /** IP address at which the other members reach this one. */
   readonly address: string;
+  /** The other members learn it. */
+  readonly nodeId?: string;
   /** Default 7946. */
   readonly port?: number;
   /** Continues as the member that made this snapshot. One of another format or address only counts as `isRestart`. */
@@ -53,6 +56,11 @@ export interface Participant {
   readonly host: string;
 }
 
+export interface KnownMember extends Participant {
+  /** Empty if it tells none. */
+  readonly nodeId: string;
+}
+
 export interface GossipDeps {
   readonly transport: GossipTransport;
   readonly cipher: GossipCipher;
@@ -66,6 +74,8 @@ export interface GossipDeps {
   readonly onChanged: (networkId: string, isAddition?: boolean) => void;
   /** Resolves when this node acts on the current entries of a network. */
   readonly applied: (networkId: string, signal: AbortSignal) => Promise<void>;
+  /** Receives what another member passes on with {@link Gossip.forwardKeys}. */
+  readonly onSealedKeys?: (sealed: Uint8Array) => void;
 }
 
 /**
@@ -88,11 +98,13 @@ export class Gossip implements Component, GossipReceiver {
   readonly #syncer: Syncer;
   readonly #confirmer: Confirmer;
   readonly #receiver: Receiver;
+  readonly #forwarder: KeyForwarder;
   readonly #background: Background;
   /** Earlier runs of other members whose entries are still kept, by name. */
   readonly #replaced = new Map<string, { readonly untilMs: number; readonly successors: readonly GossipMember[] }>();
 
-  constructor({ address: host, port = GOSSIP_PORT, resume, isRestart = false }: GossipOptions, deps: GossipDeps) {
+  constructor(options: GossipOptions, deps: GossipDeps) {
+    const { address: host, nodeId = '', port = GOSSIP_PORT, resume, isRestart = false } = options;
     const { clock, random, onChanged } = deps;
     const log = deps.log.child({ module: 'gossip' });
     this.#deps = { ...deps, log, budget: new Budget(clock), rest: new Rest(clock) };
@@ -104,7 +116,7 @@ export class Gossip implements Component, GossipReceiver {
     this.#keyring = new Keyring(deps.cipher, random);
     this.#background = new Background(this.#deps.log);
     const memberNews = new Broadcasts();
-    this.#members = this.#newMembers(memberNews, saved);
+    this.#members = this.#newMembers(ownMeta(nodeId), memberNews, saved);
     this.#tables = new Tables(name, {
       nowMs: () => clock.nowMs(),
       monotonicMs: () => clock.monotonicMs(),
@@ -138,6 +150,7 @@ export class Gossip implements Component, GossipReceiver {
     const parts = { ...base, seeker: this.#seeker, silence: this.#silence, syncer: this.#syncer };
     this.#confirmer = new Confirmer(parts);
     this.#receiver = new Receiver({ ...parts, confirmer: this.#confirmer });
+    this.#forwarder = new KeyForwarder(base);
     if (saved !== undefined) this.#restore(saved);
   }
 
@@ -192,6 +205,13 @@ export class Gossip implements Component, GossipReceiver {
     return this.#members.others().map(({ name }) => name);
   }
 
+  /** The same with their addresses and nodes. */
+  members(): readonly KnownMember[] {
+    return this.#members
+      .others()
+      .map((one) => ({ name: one.name, host: memberAddress(one).host, nodeId: nodeIdOf(one) }));
+  }
+
   /** The nodes in a network, this one included. Empty unless this node has joined the network. */
   participants(networkId: string): readonly Participant[] {
     if (!this.#tables.attachments.networks().includes(networkId)) return [];
@@ -206,6 +226,11 @@ export class Gossip implements Component, GossipReceiver {
   setKeys(keys: readonly EncryptionKey[]): void {
     this.#keyring.use(keysInUse(keys, 'networking:gossip').map(({ key }) => key));
     this.#seeker.hurry();
+  }
+
+  /** Keeps sending each of these nodes the keys that the leader has sealed for it. */
+  forwardKeys(byNodeId: ReadonlyMap<string, Uint8Array>): void {
+    this.#forwarder.set(byNodeId);
   }
 
   /** Takes the addresses of the managers, through which this node finds the other members. */
@@ -261,6 +286,7 @@ export class Gossip implements Component, GossipReceiver {
         (inner) => this.#syncer.run(inner),
         (inner) => this.#syncer.runAtRandom(inner),
         (inner) => this.#confirmer.run(inner),
+        (inner) => this.#forwarder.run(inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -279,12 +305,12 @@ export class Gossip implements Component, GossipReceiver {
     return this.#exchanges.answer(frame);
   }
 
-  #newMembers(broadcasts: Broadcasts, saved: GossipSnapshot | undefined): Members {
+  #newMembers(meta: Uint8Array, broadcasts: Broadcasts, saved: GossipSnapshot | undefined): Members {
     const { clock, random } = this.#deps;
     const { host, port } = this.#self;
     // A higher incarnation refutes what was said about this node during a handover.
     const incarnation = (saved?.incarnation ?? 0) + 1;
-    const me = { name: this.name, address: addressBytes(host), port, meta: OWN_META, versions: VERSIONS };
+    const me = { name: this.name, address: addressBytes(host), port, meta, versions: VERSIONS };
     return new Members({ ...me, incarnation }, saved?.members.map(loadMember) ?? [], {
       random,
       broadcasts,

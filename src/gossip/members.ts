@@ -1,4 +1,4 @@
-import { randomInt, sameBytes, type Random } from '../base/index.js';
+import { concatBytes, randomInt, sameBytes, type Random } from '../base/index.js';
 import type { Broadcasts } from './broadcasts.js';
 import { addressText, encodeMessage, type Accusation, type ListedMember, type MemberFacts } from './messages.js';
 import type { PeerAddress } from './transport.js';
@@ -16,8 +16,8 @@ const GONE_KEPT_MS = 30_000;
 
 /** Start of the node meta of members that know our additions to the protocol. Stock engines pass it on unread. */
 const ADDITIONS_META = new TextEncoder().encode('skts1');
-/** The meta of this release. Its last letter says that the member holds connections open for keep-alives. */
-export const OWN_META = new TextEncoder().encode('skts1k');
+/** The last letter says that the member holds connections open for keep-alives. A space and its node's id may follow. */
+const KEEP_ALIVE_META = new TextEncoder().encode('skts1k');
 
 /** States of members; the index is the number on the wire. */
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const;
@@ -285,7 +285,17 @@ export function hasAdditions({ meta }: MemberFacts): boolean {
 }
 
 export function takesKeepAlives({ meta }: MemberFacts): boolean {
-  return OWN_META.every((byte, at) => meta[at] === byte);
+  return KEEP_ALIVE_META.every((byte, at) => meta[at] === byte);
+}
+
+/** The meta of this release. */
+export function ownMeta(nodeId: string): Uint8Array {
+  return nodeId === '' ? KEEP_ALIVE_META : concatBytes([KEEP_ALIVE_META, new TextEncoder().encode(` ${nodeId}`)]);
+}
+
+/** Empty for stock engines and earlier releases. */
+export function nodeIdOf(member: MemberFacts): string {
+  return hasAdditions(member) ? (new TextDecoder().decode(member.meta).split(' ')[1] ?? '') : '';
 }
 
 /** Up to `count` random items. */

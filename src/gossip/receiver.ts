@@ -23,6 +23,7 @@ export interface ReceiverDeps {
   readonly syncer: Syncer;
   readonly tables: Tables;
   readonly teller: Teller;
+  readonly onSealedKeys?: (sealed: Uint8Array) => void;
 }
 
 /** Hands each message to the part that it concerns. Its methods throw for malformed data. */
@@ -43,6 +44,8 @@ export class Receiver {
       confirmer.onRequest(fromBinary(wire.ConfirmRequestSchema, data));
     else if (type === wire.MessageType.CONFIRMATION)
       confirmer.onConfirmation(fromBinary(wire.ConfirmationSchema, data));
+    else if (type === wire.MessageType.SEALED_KEYS)
+      this.deps.onSealedKeys?.(fromBinary(wire.SealedKeysSchema, data).sealed);
     else {
       const bulk = tables.receive(payload);
       if (bulk !== undefined) syncer.onBulk(bulk, isDatagram);

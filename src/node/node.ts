@@ -34,7 +34,15 @@ import { CertificateClient, KeyFiles, TlsRenewer, type CaConnector, type Securit
 import type { LogStore } from '../features/logs/model/log-store.js';
 import { JOIN_FAILURE_LABEL, LOG_FAULT_LABEL, type LogFault } from '../features/operator/model/labels.js';
 import type { ManagerUsers } from '../features/users/manager/index.js';
-import { NO_CLUSTER, saysRemoved, type HostDeps, type Manager, type RaftGroup } from '../manager/index.js';
+import {
+  NO_CLUSTER,
+  NODE_REMOVED,
+  nodeRemoved,
+  saysRemoved,
+  type HostDeps,
+  type Manager,
+  type RaftGroup,
+} from '../manager/index.js';
 import type { Reading } from '../manager/metrics/index.js';
 import type { RpcChannel } from '../rpc/index.js';
 import type { Store } from '../store/index.js';
@@ -84,6 +92,8 @@ interface Life {
   /** Set while this node is a manager. */
   manager: Manager | undefined;
   refusal?: string | undefined;
+  /** What to tell the user, once the node is known to be removed from its swarm. */
+  removal?: string;
   logFault?: LogFault | undefined;
   joinFailure?: string | undefined;
 }
@@ -133,7 +143,7 @@ export class Node implements SwarmNode {
       managers: this.#remotes.weights(),
       agentReady: this.#agentReady,
       hasManager: this.#life?.manager !== undefined,
-      refusal: this.#life?.refusal,
+      refusal: this.#life?.removal ?? this.#life?.refusal,
       logFault: this.#life?.logFault,
       controlReady: serving !== undefined,
       listenAddr: serving?.listenAddr ?? '',
@@ -308,7 +318,9 @@ export class Node implements SwarmNode {
         log,
         onSessionMessage: (message) => this.#onSessionMessage(message, security, renewer),
         onSessionFailed: (error) => {
-          if (saysRemoved(error, security.peer.nodeId) === 'node') this.#supervisor?.nodeRemoved();
+          if (saysRemoved(error, security.peer.nodeId) !== 'node') return;
+          void this.#clear(life);
+          this.#supervisor?.nodeRemoved();
         },
         catchUpWithRoot: (signal) => client.catchUpWithRoot(security, signal),
         otherNodes: () => this.store()?.view((tx) => addressesOfOthers(tx, security.peer.nodeId)) ?? [],
@@ -326,6 +338,30 @@ export class Node implements SwarmNode {
   #refuse(life: Life, text: string | undefined): void {
     life.refusal = text;
     this.#changed();
+  }
+
+  /** Takes this node out after its removal. Resolves when its tasks and networks are gone. */
+  #clear(life: Life): Promise<void> {
+    if (life.removal === undefined) {
+      life.removal = nodeRemoved().message;
+      this.#deps.log.error(
+        { error: life.removal },
+        'this node was removed: stopping its tasks and leaving the networks',
+      );
+      this.#changed();
+    }
+    return life.agent.clear(life.security.peer.nodeId);
+  }
+
+  /** A manager that learns of its node's removal ends the node, but only after the agent has cleared it. */
+  async #clearAfterRemoval(life: Life, running: Promise<void>, agentSignal: AbortSignal): Promise<void> {
+    try {
+      await running;
+    } catch (error) {
+      if (isSwarmError(error) && error.details['kind'] === NODE_REMOVED)
+        await orAborted(this.#clear(life), agentSignal);
+      throw error;
+    }
   }
 
   async #createManager(security: SecurityConfig, newRootCa: RootCA | undefined): Promise<Manager> {
@@ -358,7 +394,7 @@ export class Node implements SwarmNode {
     };
     const supervisor = this.#createSupervisor(life, identity);
     this.#supervisor = supervisor;
-    const manager = guard(supervisor.run(managerLife.signal));
+    const manager = guard(this.#clearAfterRemoval(life, supervisor.run(managerLife.signal), children.signal));
     const ready = this.#announceReady(life, supervisor);
     await Promise.all([
       guard(life.agent.run(children.signal)),

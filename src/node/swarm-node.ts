@@ -21,7 +21,7 @@ export interface NodeView {
    * one.
    */
   readonly hasManager: boolean;
-  /** Why the manager does not start, or the agent of a copied machine does not register, with the remedy. */
+  /** Why the manager does not start, or the agent of a copied or removed machine does not register, with the remedy. */
   readonly refusal?: string | undefined;
   /** Set if the manager's log is the reason for that. */
   readonly logFault?: LogFault | undefined;

@@ -7,6 +7,7 @@ import { Endpoints, type SavedEndpoints } from './endpoints.js';
 import { GossipClient, type GossipClientDeps, type SavedGossip } from './gossip-client.js';
 import { namesOf } from './items.js';
 import { joinedEndpoints } from './joined-networks.js';
+import { withSealedKeys } from './leader-news.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, placeKey, RELAYS, type NetworkMachine, type Place } from './machine.js';
 import { NameServer } from './name-server.js';
 import { untilNamespace } from './namespace-wait.js';
@@ -31,11 +32,14 @@ const LOCATED_MAX_MS = 1_000;
 export interface SavedNetworks {
   readonly spec: NodeSpec;
   readonly endpoints: SavedEndpoints;
+  /** The keys that swarmd has sent last. The spec may have newer ones, which other nodes have passed on. */
+  readonly toldKeys?: NodeSpec['keys'] | undefined;
   /** Only after an orderly stop. */
   readonly gossip?: SavedGossip | undefined;
 }
 
-export interface NetworkDaemonDeps extends Omit<GossipClientDeps, 'onChanged' | 'applied' | 'restMs' | 'isRestart'> {
+export interface NetworkDaemonDeps
+  extends Omit<GossipClientDeps, 'onChanged' | 'applied' | 'restMs' | 'isRestart' | 'onSealedKeys'> {
   readonly machine: NetworkMachine;
   readonly openSocket: OpenTunnelSocket;
   readonly checkWays: CheckWays;
@@ -60,6 +64,7 @@ export class NetworkDaemon implements NetworkService {
   readonly #probes: PathProbes;
   /** Sandboxes whose namespaces are being looked for. */
   readonly #awaited = new Set<string>();
+  #toldKeys: SavedNetworks['toldKeys'];
 
   constructor(saved: SavedNetworks | undefined, deps: NetworkDaemonDeps) {
     const { machine, clock } = deps;
@@ -74,6 +79,7 @@ export class NetworkDaemon implements NetworkService {
       transport: (version) => this.#probes.share(deps.transport(version)),
       isRestart: machine.networks().length > 0,
       onChanged: () => reconciler.reconcile(),
+      onSealedKeys: (sealed) => this.#takeSealedKeys(sealed),
       restMs: (networkId, factor) => {
         const [place] = this.#placesOf(networkId);
         return (place && reconciler.places.get(place)?.restMs(factor)) ?? 0;
@@ -86,6 +92,7 @@ export class NetworkDaemon implements NetworkService {
     const spec = { ...(saved?.spec ?? EMPTY_SPEC), isEngineUp: false };
     const reconciler: Reconciler = new Reconciler(spec, { ...deps, gossip, endpoints }, signal);
     this.#deps = deps;
+    this.#toldKeys = saved?.toldKeys;
     this.#endpoints = endpoints;
     this.#gossip = gossip;
     this.#reconciler = reconciler;
@@ -138,7 +145,10 @@ export class NetworkDaemon implements NetworkService {
 
   async want(spec: NodeSpec): Promise<void> {
     this.#life.signal.throwIfAborted();
-    this.#reconciler.want(spec);
+    // A swarmd that reaches no manager keeps sending its old keys.
+    const { keys } = isDeepStrictEqual(spec.keys, this.#toldKeys) ? this.#reconciler.spec : spec;
+    this.#toldKeys = spec.keys;
+    this.#reconciler.want({ ...spec, keys });
     this.#save();
   }
 
@@ -251,6 +261,14 @@ export class NetworkDaemon implements NetworkService {
     this.#change(() => this.#endpoints.remove(endpointId));
   }
 
+  #takeSealedKeys(sealed: Uint8Array): void {
+    const spec = withSealedKeys(this.#reconciler.spec, sealed);
+    if (spec === undefined || this.#life.signal.aborted) return;
+    this.#deps.log.info({}, 'another node has passed on new network keys from the leader');
+    this.#reconciler.want(spec);
+    this.#save();
+  }
+
   #change(change: () => void): void {
     this.#life.signal.throwIfAborted();
     change();
@@ -337,7 +355,12 @@ export class NetworkDaemon implements NetworkService {
   }
 
   #save(gossip?: SavedGossip): void {
-    this.#deps.save({ spec: this.#reconciler.spec, endpoints: this.#endpoints.saved, gossip });
+    this.#deps.save({
+      spec: this.#reconciler.spec,
+      endpoints: this.#endpoints.saved,
+      toldKeys: this.#toldKeys,
+      gossip,
+    });
   }
 
   #stop(): void {

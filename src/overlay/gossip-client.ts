@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { cached, errorText, runTogether, sameBytes, sleep, WakeUp, type Component } from '../base/index.js';
-import { Gossip } from '../gossip/index.js';
+import { fromBase64, Gossip } from '../gossip/index.js';
 import type { GossipDeps, GossipSnapshot, GossipTransport, Participant, TableEntry } from '../gossip/index.js';
-import { EMPTY_SPEC, type NodeSpec } from './node-spec.js';
+import { overruleAlike, removedMembers } from './leader-news.js';
+import { EMPTY_SPEC, type NodeSpec, type RemovedNode } from './node-spec.js';
 import { versionOf } from './plan.js';
 import { ENDPOINTS, PEERS } from './records.js';
 import { encryptionKeysOf } from './spec-changes.js';
@@ -67,6 +68,11 @@ export class GossipClient implements Component {
     return this.#gossip && { identity: identityOf(this.#spec), snapshot: this.#gossip.snapshot() };
   }
 
+  /** The removed nodes that still answer in the gossip. */
+  get removedNodes(): readonly RemovedNode[] {
+    return [...this.#removedMembers()].flatMap(([name, node]) => (this.#gossip?.isSilent(name) === true ? [] : node));
+  }
+
   /** When {@link follow} must be called again. */
   get wakeAtMs(): number | undefined {
     const times = [...this.#syncing.values(), ...this.#gathering.values()];
@@ -78,7 +84,7 @@ export class GossipClient implements Component {
     return this.#gathering.has(networkId);
   }
 
-  /** Takes the node, its keys and its managers from the spec, and brings the views up to date. */
+  /** Takes the node, its keys, its managers and the leader's news from the spec, and brings the views up to date. */
   follow(spec: NodeSpec): void {
     const isNew = identityOf(spec) !== identityOf(this.#spec);
     const before = isNew ? EMPTY_SPEC : this.#spec;
@@ -86,6 +92,7 @@ export class GossipClient implements Component {
     if (isNew) this.#begin();
     if (!isDeepStrictEqual(spec.keys, before.keys)) this.#gossip?.setKeys(encryptionKeysOf(spec));
     if (!isDeepStrictEqual(spec.managers, before.managers)) this.#gossip?.setSeeds(spec.managers);
+    if (spec.news !== before.news) this.#followNews(before);
     this.#updateViews();
   }
 
@@ -116,8 +123,10 @@ export class GossipClient implements Component {
     await this.#gossip?.catchUp(signal);
   }
 
-  entries(networkId: string, table: string): ReadonlyMap<string, TableEntry> {
-    return this.#gossip?.entries(networkId, table) ?? new Map();
+  /** Without those of removed nodes. */
+  entries(networkId: string, table: string, removed = this.#removedMembers()): ReadonlyMap<string, TableEntry> {
+    const entries = this.#gossip?.entries(networkId, table) ?? new Map<string, TableEntry>();
+    return removed.size === 0 ? entries : new Map([...entries].filter(([, { node }]) => !removed.has(node)));
   }
 
   /** The nodes in a network, this one included. */
@@ -148,6 +157,19 @@ export class GossipClient implements Component {
     }
   }
 
+  #followNews({ news: before }: NodeSpec): void {
+    const { news } = this.#spec;
+    if (!overruleAlike(news, before)) for (const id of this.#told.keys()) this.#changed.add(id);
+    if (isDeepStrictEqual(news?.sealedKeys, before?.sealedKeys)) return;
+    const sealedKeys = Object.entries(news?.sealedKeys ?? {});
+    this.#gossip?.forwardKeys(new Map(sealedKeys.map(([nodeId, sealed]) => [nodeId, fromBase64(sealed)])));
+  }
+
+  #removedMembers(): ReadonlyMap<string, RemovedNode> {
+    const { removedNodes = [] } = this.#spec.news ?? {};
+    return removedMembers(removedNodes, removedNodes.length === 0 ? [] : (this.#gossip?.members() ?? []));
+  }
+
   #setFailure(failure: string | undefined): void {
     if (failure === this.failure) return;
     this.failure = failure;
@@ -162,10 +184,10 @@ export class GossipClient implements Component {
     for (const known of [this.#told, this.views, this.#syncing]) known.clear();
     this.#replaced.notify();
     if (identity === '') return;
-    const address = this.#spec.node?.gossipHost ?? '';
+    const { gossipHost: address = '', id: nodeId = '' } = this.#spec.node ?? {};
     const onChanged = this.#onChanged.bind(this);
     const deps = { ...this.deps, transport: this.deps.transport(versionOf(address)), onChanged };
-    const gossip = new Gossip({ address, isRestart: this.deps.isRestart, ...resume }, deps);
+    const gossip = new Gossip({ address, nodeId, isRestart: this.deps.isRestart, ...resume }, deps);
     this.#gossip = gossip;
     for (const id of gossip.networks()) {
       this.#told.set(id, byPath(ownEntries(gossip, id)));
@@ -202,7 +224,7 @@ export class GossipClient implements Component {
 
   #updateViews(): boolean {
     const gossip = this.#gossip;
-    const { node, networks } = this.#spec;
+    const { node, networks, news } = this.#spec;
     for (const [id, untilMs] of this.#gathering) if (untilMs <= this.deps.clock.monotonicMs()) this.#changed.add(id);
     for (const id of this.#changed) this.#gathering.delete(id);
     if (gossip === undefined || node === undefined) return false;
@@ -213,16 +235,19 @@ export class GossipClient implements Component {
     }
     const plans = [...this.#changed].flatMap((id) => (this.#told.has(id) ? (networks[id]?.plan ?? []) : []));
     this.#changed.clear();
+    if (plans.length === 0) return false;
+    const removed = this.#removedMembers();
     for (const plan of plans) {
       const state = {
-        peers: gossip.entries(plan.id, PEERS),
-        endpoints: gossip.entries(plan.id, ENDPOINTS),
+        peers: this.entries(plan.id, PEERS, removed),
+        endpoints: this.entries(plan.id, ENDPOINTS, removed),
+        endedTasks: news?.endedTasks ?? {},
         isSilent: (name: string) => gossip.isSilent(name),
         isSynced: !this.#syncing.has(plan.id),
       };
       this.views.set(plan.id, viewOf(plan, node.dataHost, state));
     }
-    return plans.length > 0;
+    return true;
   }
 }
 

@@ -21,6 +21,26 @@ export interface NodeSpec {
   readonly isComplete: boolean;
   /** Whether swarmd is connected to the engine, which then tells the network driver of each container's end. */
   readonly isEngineUp?: boolean;
+  /** Absent under a stock or older leader. It stays as it is while there is no leader. */
+  readonly news?: LeaderNews | undefined;
+}
+
+/** What the leader says about other nodes. It overrules their gossip. Bytes are in base64. */
+export interface LeaderNews {
+  /** By id. A `fallback` may serve while no other task of its service answers. */
+  readonly endedTasks: Readonly<Record<string, 'out' | 'fallback'>>;
+  readonly removedNodes: readonly RemovedNode[];
+  /** Opens the keys that the leader has sealed for this node. */
+  readonly nodeKey: string;
+  /** By node id: network keys to pass on. */
+  readonly sealedKeys: Readonly<Record<string, string>>;
+}
+
+export interface RemovedNode {
+  readonly id: string;
+  readonly name: string;
+  /** Empty if it is unknown, or if another node has it. */
+  readonly host: string;
 }
 
 export const EMPTY_SPEC: NodeSpec = { keys: [], managers: [], networks: {}, tasks: {}, isComplete: false };

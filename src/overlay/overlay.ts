@@ -1,5 +1,5 @@
 import type { JoinedNetwork, NetworkProblems, Probe, ProbeAnswer, Upstream } from '../agent/exec/index.js';
-import type { EncryptionKey, Network, Node, Task } from '../api/index.js';
+import type { EncryptionKey, Network, NetworkNews, Node, Task } from '../api/index.js';
 import { refusal, splitHostPort, type Timer } from '../base/index.js';
 import { atMost } from './at-most.js';
 import { Link, type LinkDeps } from './link.js';
@@ -7,7 +7,15 @@ import { localTask, overlaysOf, type SeenContainer } from './local-task.js';
 import type { LocalTask, NodeSpec, GatewayBridge, TaskAttachment } from './node-spec.js';
 import { planOf } from './plan.js';
 import { SPREAD_MAX_MS, disconnectedId, type NetworkService } from './service.js';
-import { ingressOf, nodeChange, withKeys, withOnlyTasks, withTask, type GivenAddresses } from './spec-changes.js';
+import {
+  ingressOf,
+  leaderNewsOf,
+  nodeChange,
+  withKeys,
+  withOnlyTasks,
+  withTask,
+  type GivenAddresses,
+} from './spec-changes.js';
 import { withUpstreams } from './upstreams.js';
 
 /** This long after the first word of the managers, the agent has named all tasks that it has restored. */
@@ -68,6 +76,11 @@ export class OverlayNetworks {
 
   setKeys(keys: readonly EncryptionKey[]): void {
     this.#link.change((spec) => withKeys(spec, keys));
+  }
+
+  setNews(told: NetworkNews | undefined): void {
+    const news = told && leaderNewsOf(told);
+    this.#link.change((spec) => ({ ...spec, news }));
   }
 
   setGatewayBridge(gatewayBridge: GatewayBridge): void {

@@ -4,7 +4,7 @@ import { argv, instantOf, remedy, type Clock, type Instant, type Logger } from '
 import { GOSSIP_PORT } from '../gossip/index.js';
 import type { LocalEndpoint } from './facts.js';
 import { placeKey, type Place } from './machine.js';
-import type { NodeSpec } from './node-spec.js';
+import type { NodeSpec, RemovedNode } from './node-spec.js';
 import type { OverlayPlan } from './plan.js';
 import { disconnectedId } from './service.js';
 
@@ -129,6 +129,18 @@ export function disconnectedFailures(
     });
   }
   return [...failures.values()];
+}
+
+export function removedNodeFailure({ id, name, host }: RemovedNode): Failure {
+  const advice = remedy('shut that machine down, or run there:', argv`docker swarm leave --force`);
+  return {
+    id: `removed ${id}`,
+    networkId: '',
+    taskIds: [],
+    reason: `the removed node ${name} still takes part in the gossip from ${host}. Nodes with swarmd ignore it`,
+    removedNodeName: name,
+    ...reportedRemedy(advice),
+  };
 }
 
 export function processFailure({ tasks }: NodeSpec, error: string): Failure {

@@ -16,7 +16,7 @@ import type { GossipClient } from './gossip-client.js';
 import { ENCRYPTION, FENCE, HOST, networkPlace, type NetworkMachine, type Place } from './machine.js';
 import type { Container, NodeSpec } from './node-spec.js';
 import { Places } from './places.js';
-import { gossipFailure, placeFailure, Problems, disconnectedFailures } from './problems.js';
+import { gossipFailure, placeFailure, Problems, disconnectedFailures, removedNodeFailure } from './problems.js';
 import { sharingWith } from './spec-changes.js';
 import { wantedState, type Wanted } from './wanted.js';
 
@@ -218,6 +218,7 @@ export class Reconciler {
       ),
       ...(error === undefined ? [] : [gossipFailure(spec, error)]),
       ...disconnectedFailures(spec, this.wanted?.disconnected ?? []),
+      ...this.deps.gossip.removedNodes.map(removedNodeFailure),
     ]);
     if (this.#needsPolling) this.#pollingNeeded.notify();
     this.conditions.notify();

@@ -26,7 +26,7 @@ interface Origin {
   readonly node: string;
 }
 
-type Read<T> = Origin & { readonly record: T };
+export type Read<T> = Origin & { readonly record: T };
 
 /** The location of an endpoint. */
 export interface Peer extends Origin {

@@ -8,10 +8,12 @@ import {
   type EncryptionKey,
   type Network,
   type NetworkAttachment,
+  type NetworkNews,
   type Node,
 } from '../api/index.js';
 import { formatIp, parseIp, splitHostPort } from '../base/index.js';
-import type { LocalTask, NodeSpec } from './node-spec.js';
+import { toBase64, type PlainKey } from '../gossip/index.js';
+import type { LeaderNews, LocalTask, NodeSpec } from './node-spec.js';
 import { planOf, version4Of, type OverlayPlan } from './plan.js';
 
 /** The addresses that the user has given for this node, without ports. Empty if not given. */
@@ -53,14 +55,27 @@ export function withOnlyTasks(spec: NodeSpec, isKept: (taskId: string) => boolea
   return withNetworks({ ...spec, tasks }, []);
 }
 
-export function withKeys(spec: NodeSpec, keys: readonly EncryptionKey[]): NodeSpec {
+export function withKeys(spec: NodeSpec, keys: readonly PlainKey[]): NodeSpec {
   return {
     ...spec,
     keys: keys.map(({ subsystem, key, lamportTime }) => ({
       subsystem,
-      key: Buffer.from(key).toString('base64'),
+      key: toBase64(key),
       time: `${lamportTime}`,
     })),
+  };
+}
+
+export function leaderNewsOf(news: NetworkNews): LeaderNews {
+  const { endedTaskIds, fallbackTaskIds, removedNodes, nodeKey, sealedKeys } = news;
+  return {
+    endedTasks: Object.fromEntries([
+      ...fallbackTaskIds.map((id) => [id, 'fallback'] as const),
+      ...endedTaskIds.map((id) => [id, 'out'] as const),
+    ]),
+    removedNodes: removedNodes.map(({ nodeId: id, name, addr }) => ({ id, name, host: addressOf(addr) ?? '' })),
+    nodeKey: toBase64(nodeKey),
+    sealedKeys: Object.fromEntries(Object.entries(sealedKeys).map(([id, sealed]) => [id, toBase64(sealed)])),
   };
 }
 

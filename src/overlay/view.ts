@@ -1,7 +1,8 @@
-import type { gossip } from '../api/index.js';
+import { taskIdIn, type gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
 import type { BalancedService, Balancing, BridgedTask, EntryNode, Item } from './items.js';
 import { NetworkNames } from './names.js';
+import type { LeaderNews } from './node-spec.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
 import {
   balancedServices,
@@ -11,17 +12,22 @@ import {
   publishedPorts,
   startingKey,
   type Peer,
+  type Read,
 } from './records.js';
 
 /** What all nodes say about a network, this one included. */
 export interface GossipState {
   readonly peers: ReadonlyMap<string, TableEntry>;
   readonly endpoints: ReadonlyMap<string, TableEntry>;
+  /** What the leader says against that. */
+  readonly endedTasks?: LeaderNews['endedTasks'];
   /** Whether a node has stopped answering, although it is not declared dead yet. */
   readonly isSilent: (node: string) => boolean;
   /** Whether the other nodes' entries have arrived since this node joined. */
   readonly isSynced: boolean;
 }
+
+type JudgedRecord = Read<gossip.EndpointRecord> & { readonly ended: 'out' | 'fallback' | undefined };
 
 /** What follows from that. It is derived once for each change, because networks may have thousands of endpoints. */
 export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'endpoints'> {
@@ -44,9 +50,11 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
 }
 
 export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): NetworkView {
-  const peers = [...ownersOf(state, ownHost).values()];
+  const announced = judgedRecords(state);
+  const peers = [...ownersOf(state, announced, ownHost).values()];
   const remote = peers.filter(({ host }) => host !== ownHost);
-  const records = usableRecords(state, new Set(peers.flatMap(({ key }) => [key, startingKey(key)])));
+  const located = new Set(peers.flatMap(({ key }) => [key, startingKey(key)]));
+  const records = usableRecords(announced, state.isSilent, located);
   const endpoints = new Set(peers.map(({ address }) => address));
   const services = plan.isIngress ? [] : balancedServices(records);
   const isolated = new Set(peers.filter(({ role }) => role === 'preview').map(({ address }) => address));
@@ -75,31 +83,68 @@ export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): 
   };
 }
 
+/** The records of endpoints, each with what the leader says about its task. A record's name ends with the task's id. */
+function judgedRecords({ endpoints, endedTasks = {} }: GossipState): readonly JudgedRecord[] {
+  return endpointRecords(endpoints).map((one) => {
+    const taskId = taskIdIn(one.record.name);
+    return { ...one, ended: Object.hasOwn(endedTasks, taskId) ? endedTasks[taskId] : undefined };
+  });
+}
+
 /**
  * The endpoints by address. After a partition two may claim one: then this node's wins, or one that answers. But a task
  * loses to its replacement, if that answers.
+ *
+ * An ended task keeps its location, so that its open connections can finish. But the managers may have given away its
+ * address, or that of its node, and then the new owner wins.
  */
-function ownersOf({ peers, isSilent }: GossipState, ownHost: string): ReadonlyMap<string, Peer> {
-  const rank = ({ host, node }: Peer): number => (host === ownHost ? 2 : Number(!isSilent(node)));
+function ownersOf(
+  { peers, isSilent }: GossipState,
+  records: readonly JudgedRecord[],
+  ownHost: string,
+): ReadonlyMap<string, Peer> {
+  const ended = records.filter((one) => one.ended !== undefined);
+  const endedKeys = new Set(ended.map(({ key }) => key));
+  const lostNodes = new Set(ended.map(({ node }) => node));
+  const virtualAddresses = new Set(records.flatMap((one) => (one.ended === undefined ? one.record.virtualIp : [])));
+  const isOutdated = ({ key, node, address }: Peer): boolean =>
+    lostNodes.has(node) && (endedKeys.has(key) || key === balancerKey(address));
+  const rank = (peer: Peer): number => {
+    if (peer.host === ownHost) return 3;
+    if (isSilent(peer.node)) return 0;
+    return isOutdated(peer) ? 1 : 2;
+  };
   const replaces = (one: Peer, other: Peer): boolean =>
     other.heirSinceMs > 0 && one.heirSinceMs > other.heirSinceMs && rank(one) > 0;
   const wins = (one: Peer, other: Peer): boolean =>
     replaces(one, other) || (!replaces(other, one) && rank(one) >= rank(other));
   const owners = new Map<string, Peer>();
   for (const peer of peersOf(peers, ownHost)) {
+    if (isOutdated(peer) && virtualAddresses.has(peer.address)) continue;
     const other = owners.get(peer.address);
     if (other === undefined || wins(peer, other)) owners.set(peer.address, peer);
   }
   return owners;
 }
 
-/** The endpoints that take connections. Those on silent nodes, and then early ones, count only for lack of others. */
+/**
+ * The endpoints that take connections. Those on silent nodes, then early ones, and then those of ended tasks count only
+ * for lack of others.
+ */
 function usableRecords(
-  { endpoints, isSilent }: GossipState,
+  records: readonly JudgedRecord[],
+  isSilent: GossipState['isSilent'],
   located: ReadonlySet<string>,
 ): readonly gossip.EndpointRecord[] {
-  const open = endpointRecords(endpoints).filter(({ key, record }) => located.has(key) && !record.serviceDisabled);
-  const rank = ({ node, record }: (typeof open)[number]): number => (isSilent(node) ? 0 : record.early ? 1 : 2);
+  const open = records.filter(({ key, record, ended }) => {
+    // A record without a service has only a task's own names, which its replacement may have too.
+    const isOut = ended === 'out' || (ended === 'fallback' && record.serviceId === '');
+    return located.has(key) && !record.serviceDisabled && !isOut;
+  });
+  const rank = ({ node, record, ended }: JudgedRecord): number => {
+    const health = isSilent(node) ? 0 : record.early ? 1 : 2;
+    return 2 * health + Number(ended === undefined);
+  };
   const best = new Map<string, number>();
   for (const one of open) best.set(one.record.serviceId, Math.max(best.get(one.record.serviceId) ?? 0, rank(one)));
   return open

@@ -3,6 +3,7 @@ import type {
   EncryptionKey,
   FolderCheck,
   InventoryQuery,
+  NetworkNews,
   Node,
   NodeDescription,
   NodeInventory,
@@ -72,6 +73,10 @@ export interface Executor {
    * Receives the cluster's network keys whenever they change. Nodes encrypt their gossip and network traffic with them.
    */
   setNetworkBootstrapKeys(keys: readonly EncryptionKey[], signal: AbortSignal): Promise<void>;
+  /** Receives what the leader says about other nodes and their ended tasks; undefined from a stock or older leader. */
+  setNetworkNews?(news: NetworkNews | undefined): void;
+  /** Leaves the swarm's networks permanently, because the node was removed. Its tasks are gone by then. */
+  leaveNetworks?(signal: AbortSignal): Promise<void>;
   /**
    * Resolves when an attachment's task is prepared, so that its container can be connected. Rejects when that failed.
    * Absent when the executor has no containers.

@@ -12,6 +12,8 @@ export interface NetworkProblem extends ReportedRemedy {
   readonly reason: string;
   /** When it began, as `Clock.nowMs` of this node. */
   readonly sinceMs: number;
+  /** Set if the problem is that this removed node still takes part in the gossip. */
+  readonly removedNodeName?: string;
 }
 
 export interface NetworkProblems {

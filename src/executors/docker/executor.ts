@@ -14,6 +14,7 @@ import {
   TaskSchema,
   type EncryptionKey,
   type InventoryQuery,
+  type NetworkNews,
   type Node,
   type NodeDescription,
   type NodeInventory,
@@ -161,6 +162,14 @@ export class DockerExecutor implements Executor {
 
   async setNetworkBootstrapKeys(keys: readonly EncryptionKey[]): Promise<void> {
     this.#overlay?.setKeys(keys);
+  }
+
+  setNetworkNews(news: NetworkNews | undefined): void {
+    this.#overlay?.setNews(news);
+  }
+
+  leaveNetworks(signal: AbortSignal): Promise<void> {
+    return this.#networks.remove(signal);
   }
 
   inventory(query: InventoryQuery, signal: AbortSignal): Promise<NodeInventory> {

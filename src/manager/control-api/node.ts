@@ -19,6 +19,7 @@ import {
 } from '../../api/index.js';
 import { Code, Pace, refusal, SwarmError } from '../../base/index.js';
 import { managerStatusOf, type GroupMember } from '../../consensus/group/index.js';
+import { recordLostNode, withLostNode } from '../../specs/lost-nodes.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { admitNode } from './admission.js';
 import { withRemoved } from './blacklist.js';
@@ -169,7 +170,7 @@ function removeNode(control: ControlContext, tx: WriteTransaction, nodeId: strin
   const tasks = unfinishedTasks(tx, nodeId);
   if (tasks.length > ORPHANS_PER_REMOVAL_MAX) return false;
   const nowMs = control.clock.nowMs();
-  tx.update('cluster', withRemoved(onlyCluster(tx), node, nowMs));
+  tx.update('cluster', withLostNode(withRemoved(onlyCluster(tx), node, nowMs), node, tasks, nowMs));
   for (const task of tasks) tx.update('task', orphaned(task, nowMs));
   tx.remove('node', nodeId);
   return true;
@@ -211,6 +212,7 @@ async function orphanTasks(
   });
   await control.store.batch(async (batch) => {
     const pace = new Pace(control.clock, signal);
+    batch.update((tx) => recordLostNode(tx, nodeId, tasks));
     for (const { id } of tasks) {
       if (pace.isDue()) await pace.rest();
       batch.update((tx) => {

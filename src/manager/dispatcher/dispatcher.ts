@@ -177,7 +177,12 @@ export class Dispatcher implements Component {
     session.problemReport = undefined;
     using stream = session.open('session', context.signal);
     session.presence = new Presence(machine, stream.signal, this.#deps.clock.monotonicMs(), term.registry.periodMs);
-    yield* sessionMessages(session, stream, this.#deps.store, term.facts);
+    term.news.checkNode(nodeId);
+    try {
+      yield* sessionMessages(session, stream, this.#deps.store, term.facts);
+    } finally {
+      term.news.checkNode(nodeId);
+    }
   }
 
   async #heartbeat(request: HeartbeatRequest, context: CallContext): Promise<HeartbeatResponse> {

@@ -5,6 +5,7 @@ import {
   NodeRole,
   NodeStatus_State as NodeState,
   msFromDuration,
+  type Cluster,
   type NodeDescription,
 } from '../../api/index.js';
 import {
@@ -20,10 +21,12 @@ import {
   sleep,
   Pace,
 } from '../../base/index.js';
+import { recordLostNode } from '../../specs/lost-nodes.js';
 import { by, type ObjectEvent, type StoreEvent, type Subscription, type WatchOptions } from '../../store/index.js';
 import { writeNodeUnknown, writeTaskOrphaned, type NodeUpdate } from './changes.js';
 import { Copies } from './copies.js';
 import { EventRouter } from './event-router.js';
+import { NewsKeeper } from './news-keeper.js';
 import { NodeRegistry } from './node-registry.js';
 import type { NodeSession } from './node-session.js';
 import type { DispatcherDependencies, DispatcherSettings } from './options.js';
@@ -61,13 +64,14 @@ export class LeaderTerm {
   readonly copies = new Copies();
   readonly router = new EventRouter();
   readonly writers: DispatcherWriters;
+  readonly news: NewsKeeper;
   readonly #settings: DispatcherSettings;
   readonly #deps: DispatcherDependencies;
   /** Notified when a deadline may have moved closer. */
   readonly #deadlineChanged = new WakeUp();
   readonly #factsChanged = new WakeUp();
   #stopping = false;
-  #facts: SessionFacts = { managers: [], networkBootstrapKeys: [], rootCa: new Uint8Array() };
+  #facts: SessionFacts;
 
   constructor(settings: DispatcherSettings, deps: DispatcherDependencies) {
     this.#settings = settings;
@@ -81,6 +85,13 @@ export class LeaderTerm {
       observeSchedulingDelay: deps.observeSchedulingDelay ?? (() => undefined),
       reportsLost: (nodeIds, error) => this.#reportsLost(nodeIds, error),
     });
+    this.news = new NewsKeeper({
+      ...deps,
+      cluster: () => this.#cluster(),
+      hasSession: (nodeId) => this.registry.sessionOf(nodeId)?.presence?.isAlive(deps.clock.monotonicMs()) === true,
+      onChanged: () => this.#refreshFacts(),
+    });
+    this.#facts = currentFacts(undefined, [], () => new Uint8Array(), this.news.current);
   }
 
   /** Current contents of every session message. */
@@ -92,6 +103,7 @@ export class LeaderTerm {
     const [nodes, subscription] = store.viewAndWatch((tx) => tx.find('node', by.all()), this.#watchOptions());
     using abandoned = new DisposableStack();
     abandoned.use(subscription);
+    this.news.readAll();
     this.#refreshFacts();
     for (const node of nodes) {
       if (node.status?.state === NodeState.DOWN) this.registry.addDown(node.id, clock.monotonicMs());
@@ -121,6 +133,7 @@ export class LeaderTerm {
       this.#followEvents(subscription, loops.signal),
       this.#followManagers(loops.signal),
       this.#watchDeadlines(loops.signal),
+      this.news.run(loops.signal),
     ];
     try {
       await Promise.race(parts);
@@ -185,9 +198,10 @@ export class LeaderTerm {
 
   #watchOptions(): WatchOptions {
     return {
-      tables: ['task', 'node', 'cluster', 'volume'],
+      tables: ['task', 'node', 'cluster', 'volume', 'service'],
       commits: false,
-      filter: (event) => event.table === 'node' || event.table === 'cluster' || this.router.concerns(event),
+      filter: (event) =>
+        event.table === 'node' || event.table === 'cluster' || this.router.concerns(event) || this.news.concerns(event),
     };
   }
 
@@ -219,6 +233,7 @@ export class LeaderTerm {
       if (!known.has(nodeId)) this.registry.remove(nodeId);
     }
     this.router.touchAll();
+    this.news.readAll();
     this.#refreshFacts();
     for (const session of this.registry.sessions()) session.notify('session');
     return subscription;
@@ -233,6 +248,7 @@ export class LeaderTerm {
   }
 
   #routeOne(event: ObjectEvent): void {
+    this.news.observe(event);
     switch (event.table) {
       case 'task':
         this.router.task(event);
@@ -262,10 +278,14 @@ export class LeaderTerm {
     }
   }
 
+  #cluster(): Cluster | undefined {
+    return this.#deps.store.view((tx) => tx.find('cluster', by.name(CLUSTER_NAME)))[0];
+  }
+
   #refreshFacts(): void {
-    const [cluster] = this.#deps.store.view((tx) => tx.find('cluster', by.name(CLUSTER_NAME)));
+    const cluster = this.#cluster();
     this.registry.setPeriod(msFromDuration(cluster?.spec?.dispatcher?.heartbeatPeriod));
-    const facts = currentFacts(cluster, this.#deps.managers.current(), this.#deps.securityRoot);
+    const facts = currentFacts(cluster, this.#deps.managers.current(), this.#deps.securityRoot, this.news.current);
     const next = nextFacts(this.#facts, facts);
     if (next === this.#facts) return;
     this.#facts = next;
@@ -291,12 +311,12 @@ export class LeaderTerm {
   async #orphan(nodeId: string, signal: AbortSignal): Promise<void> {
     const tasks = this.#deps.store.view((tx) => tx.find('task', by.node(nodeId)));
     const applied = this.writers.applied();
-    const giveUp = this.writers.batch(
-      tasks.filter(isOnNode).map(({ id }) => id),
-      (tx, id) => {
-        if (this.registry.sessionOf(nodeId) === undefined) writeTaskOrphaned(tx, nodeId, id, applied);
-      },
-    );
+    const ids = tasks.filter(isOnNode).map(({ id }) => id);
+    const giveUp = this.writers.batch(ids, (tx, id) => {
+      if (this.registry.sessionOf(nodeId) !== undefined) return;
+      if (id === ids[0]) recordLostNode(tx, nodeId, tasks);
+      writeTaskOrphaned(tx, nodeId, id, applied);
+    });
     await orAborted(giveUp, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#deps.log.warn(

@@ -5,9 +5,11 @@ import {
   WeightedPeerSchema,
   type Cluster,
   type EncryptionKey,
+  type NetworkNews,
   type WeightedPeer,
 } from '../../api/index.js';
 import { sameBytes } from '../../base/index.js';
+import { managersSecretOf } from './network-news.js';
 
 /** The managers that agents are told about. */
 export interface ManagersSource {
@@ -22,6 +24,9 @@ export interface SessionFacts {
   readonly managers: readonly WeightedPeer[];
   readonly networkBootstrapKeys: readonly EncryptionKey[];
   readonly rootCa: Uint8Array;
+  readonly networkNews: NetworkNews;
+  /** It is not sent. Each node's own key in the news is derived from it. */
+  readonly managersSecret: string;
 }
 
 /**
@@ -35,7 +40,9 @@ export function nextFacts(old: SessionFacts, next: SessionFacts): SessionFacts {
     sameList(old.networkBootstrapKeys, next.networkBootstrapKeys, (left, right) =>
       equals(EncryptionKeySchema, left, right),
     ) &&
-    sameBytes(old.rootCa, next.rootCa);
+    sameBytes(old.rootCa, next.rootCa) &&
+    old.networkNews === next.networkNews &&
+    old.managersSecret === next.managersSecret;
   return same ? old : { ...next, managers };
 }
 
@@ -44,12 +51,15 @@ export function currentFacts(
   cluster: Cluster | undefined,
   managers: readonly WeightedPeer[],
   ownRoot: () => Uint8Array,
+  networkNews: NetworkNews,
 ): SessionFacts {
   const clusterRoot = cluster?.rootCa?.caCert;
   return {
     managers,
     networkBootstrapKeys: cluster?.networkBootstrapKeys ?? [],
     rootCa: clusterRoot !== undefined && clusterRoot.length > 0 ? clusterRoot : ownRoot(),
+    networkNews,
+    managersSecret: managersSecretOf(cluster),
   };
 }
 

@@ -17,6 +17,7 @@ import { by, type Store } from '../../store/index.js';
 import { AddressWait } from './address-wait.js';
 import { askDrivers, type AskDeps } from './ask-drivers.js';
 import type { AssignmentSet, MessageLimits } from './assignment-set.js';
+import { newsFor } from './network-news.js';
 import type { NodeSession, SessionStream } from './node-session.js';
 import type { SessionFacts } from './session-facts.js';
 
@@ -114,12 +115,14 @@ export async function* taskMessages(
 }
 
 function sessionMessage(sessionId: string, node: Node, facts: SessionFacts): SessionMessage {
+  const networkNews = newsFor(node, facts.networkNews, facts.managersSecret);
   return create(SessionMessageSchema, {
     sessionId,
     node,
     managers: [...facts.managers],
     networkBootstrapKeys: [...facts.networkBootstrapKeys],
     RootCA: facts.rootCa,
+    ...(networkNews && { networkNews }),
   });
 }
 

@@ -2,9 +2,18 @@ import { create } from '@bufbuild/protobuf';
 import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { ClusterSchema, EncryptionKeySchema, timestampFromMs, type EncryptionKey } from '../../api/index.js';
+import {
+  ClusterSchema,
+  EncryptionKeySchema,
+  NodeSchema,
+  NodeStatus_State,
+  timestampFromMs,
+  type Cluster,
+  type EncryptionKey,
+} from '../../api/index.js';
 import { Code, SILENT_LOGGER, SwarmError } from '../../base/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
+import { withLostNode } from '../../specs/lost-nodes.js';
 import { MemoryStore } from '../../store/index.js';
 import { FakeLog } from '../../store/log.test-helper.js';
 import { KEY_SUBSYSTEMS, KeyManager, completeKeys, rotateKeys, type KeyRing } from './index.js';
@@ -203,6 +212,58 @@ describe('KeyManager', () => {
     const keysRotatedAt = timestampFromMs(clock.nowMs() + 1_000 * HOUR_MS);
     await store.update((tx) => tx.update('cluster', { ...tx.get('cluster', 'c1')!, keysRotatedAt }));
     expect(await lead(12 * HOUR_MS)).toBe(1);
+  });
+
+  describe('after the removal of a node', () => {
+    const { READY, DOWN } = NodeStatus_State;
+
+    async function setWorker(state: NodeStatus_State): Promise<void> {
+      await store.update((tx) => {
+        const old = tx.get('node', 'w');
+        const node = create(NodeSchema, { id: 'w', status: { state } });
+        if (old === undefined) tx.create('node', node);
+        else tx.update('node', { ...node, meta: old.meta });
+      });
+    }
+
+    /** Returns a function that counts the keys of the removed node that still work. */
+    async function removeNode(workerState: NodeStatus_State): Promise<() => number> {
+      await createCluster();
+      await lead(0);
+      await setWorker(workerState);
+      const stolen = new Set(hex(ring().networkBootstrapKeys));
+      const lost = withLostNode(ring() as Cluster, create(NodeSchema, { id: 'gone' }), [], clock.nowMs());
+      await store.update((tx) => tx.update('cluster', lost));
+      return () => hex(ring().networkBootstrapKeys).filter((key) => stolen.has(key)).length;
+    }
+
+    it('rotates three times, with pauses, and then forgets the node', async () => {
+      const stolen = await removeNode(READY);
+      void manager().run(stopping.signal);
+      const counts = [];
+      for (let step = 0; step < 4; step++) counts.push(await clock.advance(step === 0 ? 29_000 : 30_000).then(stolen));
+      expect(counts).toEqual([6, 4, 2, 0]);
+      const last = ring();
+      await clock.advance(HOUR_MS);
+      expect(ring()).toMatchObject({ networkBootstrapKeys: last.networkBootstrapKeys, lostNodes: [] });
+    });
+
+    it('waits for a node that is down, and gives it time after its return', async () => {
+      const stolen = await removeNode(DOWN);
+      void manager().run(stopping.signal);
+      await clock.advance(300_000);
+      await setWorker(READY);
+      expect(await clock.advance(29_000).then(stolen)).toBe(6);
+      expect(await clock.advance(61_000).then(stolen)).toBe(0);
+    });
+
+    it('is done within ten minutes although a node stays down and leaders change', async () => {
+      const stolen = await removeNode(DOWN);
+      for (let term = 0; term < 7; term++) await lead(60_000);
+      expect(stolen()).toBe(6);
+      await lead(180_000);
+      expect(stolen()).toBe(0);
+    });
   });
 
   it('tries again where the keys could not be written', async () => {

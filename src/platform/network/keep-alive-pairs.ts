@@ -9,17 +9,19 @@ const IPPROTO_TCP = 6;
 const TCP_KEEPINTVL = 5;
 const TCP_KEEPCNT = 6;
 const TCP_INFO = 11;
-/** Where `struct tcp_info` has the milliseconds since the last acknowledgement, in 32-bit words. */
+/** Where `struct tcp_info` has the milliseconds since the last acknowledgement, and the round trip in µs, in words. */
 const LAST_ACK_WORD = 14;
+const ROUND_TRIP_WORD = 17;
 
-/** The shortest period of keep-alives that Linux has. */
-const PERIOD_MS = 1_000;
+/** The shortest pause that Linux allows between an answer and the next keep-alive. A period is a round trip longer. */
+const PAUSE_MS = 1_000;
 /** How far the two connections may drift from taking turns evenly. A dead host is noticed that much later. */
 const DRIFT_MS_MAX = 130;
 
 /**
- * Has the kernel watch a host through two connections that send keep-alives in turns. It ends a connection one period
- * after a keep-alive without an answer, so one of the two ends 1 to 1.5 s after the host has died.
+ * Has the kernel watch a host through two connections that send keep-alives in turns. It ends a connection one second
+ * after a keep-alive without an answer, so one of the two ends 1 to 1.5 s after the host has died, and later by
+ * the time of a round trip.
  */
 export class KeepAlivePairs {
   private constructor(
@@ -63,7 +65,10 @@ export class KeepAlivePairs {
       return this.#enable(socket);
     };
     try {
-      const [first, second] = await Promise.all([openWatched(0), openWatched(PERIOD_MS / 2)]);
+      const startMs = clock.monotonicMs();
+      const first = await openWatched(0);
+      const openingMs = clock.monotonicMs() - startMs;
+      const second = await openWatched(secondDelayMs(this.#timesOf(first).periodMs, openingMs));
       if (!this.#takeTurns(first, second)) return 'closed';
       onStarted();
       do await sleep(clock, delayOnGrid(clock, 0), pair.signal);
@@ -79,7 +84,7 @@ export class KeepAlivePairs {
   }
 
   #enable(socket: Socket): Socket {
-    socket.setKeepAlive(true, PERIOD_MS);
+    socket.setKeepAlive(true, PAUSE_MS);
     for (const option of [TCP_KEEPINTVL, TCP_KEEPCNT]) {
       const result = this.setOption(descriptorOf(socket), IPPROTO_TCP, option, Int32Array.of(1), 4);
       if (result !== 0) throw new Error('cannot set up keep-alives');
@@ -88,16 +93,34 @@ export class KeepAlivePairs {
   }
 
   #takeTurns(first: Socket, second: Socket): boolean {
-    const distanceMs = Math.abs(this.#sinceAnswerMs(first) - this.#sinceAnswerMs(second));
-    return Math.abs(distanceMs - PERIOD_MS / 2) <= DRIFT_MS_MAX;
+    return areTakingTurns(this.#timesOf(first), this.#timesOf(second));
   }
 
-  /** NaN if the connection has ended. */
-  #sinceAnswerMs(socket: Socket): number {
-    const info = new Int32Array(LAST_ACK_WORD + 1);
+  #timesOf(socket: Socket): KeepAliveTimes {
+    const info = new Int32Array(ROUND_TRIP_WORD + 1);
     const result = this.getOption(descriptorOf(socket), IPPROTO_TCP, TCP_INFO, info, Int32Array.of(info.byteLength));
-    return result === 0 ? (info[LAST_ACK_WORD] as number) : Number.NaN;
+    return {
+      sinceAnswerMs: result === 0 ? (info[LAST_ACK_WORD] as number) : Number.NaN,
+      periodMs: PAUSE_MS + (info[ROUND_TRIP_WORD] as number) / 1_000,
+    };
   }
+}
+
+interface KeepAliveTimes {
+  /** NaN if the connection has ended. */
+  readonly sinceAnswerMs: number;
+  readonly periodMs: number;
+}
+
+/** Whether the answers on two connections come about half a period apart. */
+export function areTakingTurns(first: KeepAliveTimes, second: KeepAliveTimes): boolean {
+  const distanceMs = Math.abs(first.sinceAnswerMs - second.sinceAnswerMs);
+  return Math.abs(distanceMs - Math.min(first.periodMs, second.periodMs) / 2) <= DRIFT_MS_MAX;
+}
+
+/** The wait after the first connection is open, so that the second one is open half a period after one of its answers. */
+export function secondDelayMs(periodMs: number, openingMs: number): number {
+  return (1.5 * periodMs - (openingMs % periodMs)) % periodMs;
 }
 
 function descriptorOf(socket: Socket): number {

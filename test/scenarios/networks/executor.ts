@@ -30,6 +30,8 @@ export function networkExecutor(plain: Executor, deps: ExecutorDeps): Executor {
     },
     setManagers: (addrs) => overlay.setManagers(addrs),
     setNetworkBootstrapKeys: async (keys) => overlay.setKeys(keys),
+    setNetworkNews: (news) => overlay.setNews(news),
+    leaveNetworks: (signal) => overlay.clear(signal),
     controller: (task) => new NetworkController(task, deps),
     listTasks: (_nodeId, signal) =>
       reachEngine(deps, signal).then(() => [...engine.containers.values()].map(({ task }) => task)),

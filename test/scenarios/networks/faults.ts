@@ -13,6 +13,16 @@ const LOAD_MAX = 5_000;
 /** By name. Each one resolves when it is over. */
 type Events = Readonly<Record<string, (host: Host) => Promise<void> | void>>;
 
+type Change =
+  | 'roll'
+  | 'scale'
+  | 'rotateKeys'
+  | 'redefine'
+  | 'addOrRemoveService'
+  | 'recreateService'
+  | 'passPort'
+  | 'replaceNetwork';
+
 /** What happens to the cluster. Events overlap. */
 export class Faults {
   /** The last time that something was removed or changed of which no process is told. */
@@ -87,6 +97,17 @@ export class Faults {
     'a network is replaced': () => this.#operate('replaceNetwork'),
   };
 
+  /** What goes on while a node is lost. */
+  readonly meanwhile: Events = {
+    'swarmd restarts': (host) => this.#restart(host),
+    'the network process hands over': (host) => host.processes.handOver(),
+    'a service is updated': () => this.#operate('roll'),
+    'a service is redefined': () => this.#operate('redefine'),
+    'a service comes or goes': () => this.#operate('addOrRemoveService'),
+    'a name passes to a new service': () => this.#operate('recreateService'),
+    'a port passes to another service': () => this.#operate('passPort'),
+  };
+
   constructor(
     private readonly world: World,
     private readonly operator: Operator,
@@ -143,9 +164,7 @@ export class Faults {
   }
 
   /** The managers may refuse, or end before they answer. */
-  async #operate(
-    change: 'roll' | 'scale' | 'rotateKeys' | 'redefine' | 'addOrRemoveService' | 'replaceNetwork',
-  ): Promise<void> {
+  async #operate(change: Change): Promise<void> {
     const { leader, trace } = this.world.cluster;
     if (leader?.life === undefined) return;
     try {

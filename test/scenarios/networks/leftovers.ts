@@ -55,7 +55,7 @@ function isNeeded(world: World, site: NetworkLocation, { item, device }: KernelE
         world.running.filter((one) => one.sandbox?.kernel === kernel && hasLabel(one, PUBLISH_LABEL)).length
       );
     case 'return-routes':
-      return item.entries.length <= world.hosts.length;
+      return item.entries.length <= world.hosts.length + world.lost.length;
     case 'association':
       return kernel.entries(ENCRYPTION, 'association').length <= ASSOCIATIONS_PER_PEER * encryptedPeers(kernel);
     case 'policy':

@@ -41,6 +41,16 @@ function metric(machine: SimMachine, wanted: string): readonly number[] | undefi
   return machine.life?.node.readings().flatMap(({ name, value }) => (name === wanted ? [value] : []));
 }
 
+it('a removed node that all nodes report is named once', async () => {
+  const { world, cluster, problems } = await troubled(1);
+  const second = problemsOf(cluster.addWorker());
+  for (const one of [problems, second]) one.set([{ removedNodeName: 'w9' }]);
+  await world.settle();
+  await world.step(2_000);
+  const { out } = await swarmctl(cluster, 'cluster doctor');
+  expect(out.match(/^WARNING.*/gm)).toEqual([expect.stringContaining('node w9 was removed from the swarm, and may')]);
+});
+
 describe('a network problem of a node', () => {
   it('shows at every manager until it ends, without a write', async () => {
     const { world, cluster, worker, problems } = await troubled(3);

@@ -4,6 +4,7 @@ import {
   EndpointSpec_ResolutionMode,
   isIngressNetwork,
   needsIngress,
+  NodeRole,
   ServiceSpecSchema,
   TaskSpecSchema,
 } from '../../../src/api/index.js';
@@ -78,6 +79,51 @@ export class Operator {
     await this.world.cluster.control().createService({ spec: this.#spec(name, networkIds) }, CALL);
   }
 
+  /** A service whose task cannot be replaced on another node. Returns its id. */
+  async createPinned(name: string, nodeId: string): Promise<string> {
+    const networkIds = this.networks.filter((one) => nameOf(one) === 'blue').map(({ id }) => id);
+    const spec = create(ServiceSpecSchema, {
+      annotations: { name },
+      task: { ...this.#task(networkIds), placement: { constraints: [`node.id==${nodeId}`] } },
+      mode: { case: 'replicated', value: { replicas: 1n } },
+      endpoint: { ports: [{ publishedPort: portOf(name), targetPort: 80 }] },
+    });
+    return (await this.world.cluster.control().createService({ spec }, CALL)).service?.id ?? '';
+  }
+
+  /** `web` is removed or only gives up its port, and `db` publishes that. */
+  async passPort(): Promise<void> {
+    const publishing = (ports: readonly number[]) => (spec: ServiceSpec) =>
+      this.#spec(nameOf({ spec }), spec.task?.networks.map(({ target }) => target) ?? [], ports);
+    const web = this.services.find((one) => nameOf(one) === 'web');
+    if (web !== undefined && this.world.chance(0.5)) await this.removeService(web.id);
+    else await this.#update(publishing([]), ['web']);
+    await this.world.pause(3_000);
+    await this.#update(publishing([portOf('web')]), ['db']);
+  }
+
+  /** A service is removed, and another gets its name. */
+  async recreateService(): Promise<void> {
+    const service = this.world.pick(this.services.filter((one) => SERVICE_NAMES.includes(nameOf(one))));
+    if (service === undefined) return;
+    await this.removeService(service.id);
+    await this.createService(nameOf(service));
+  }
+
+  async removeService(serviceId: string): Promise<void> {
+    await this.world.cluster.control().removeService({ serviceId }, CALL);
+  }
+
+  async demote(nodeId: string): Promise<void> {
+    const { meta, spec } = this.world.cluster.view((tx) => tx.get('node', nodeId)) ?? {};
+    const demoted = spec && { ...spec, desiredRole: NodeRole.WORKER };
+    await this.world.cluster.control().updateNode({ nodeId, nodeVersion: meta?.version, spec: demoted }, CALL);
+  }
+
+  async removeNode(nodeId: string): Promise<void> {
+    await this.world.cluster.control().removeNode({ nodeId, force: true }, CALL);
+  }
+
   /** Replaces the tasks of a service. Labels for ports may come or go. */
   roll(): Promise<void> {
     const change = (spec: ServiceSpec): ServiceSpec => {
@@ -104,7 +150,7 @@ export class Operator {
     const name = this.world.pick(SERVICE_NAMES) ?? '';
     const service = this.services.find((one) => nameOf(one) === name);
     if (service === undefined) await this.createService(name);
-    else await this.world.cluster.control().removeService({ serviceId: service.id }, CALL);
+    else await this.removeService(service.id);
   }
 
   /** A network goes with its services, and a new one comes with a service, as in a stack. */
@@ -128,7 +174,7 @@ export class Operator {
   }
 
   async removeServices(): Promise<void> {
-    for (const { id } of this.services) await this.world.cluster.control().removeService({ serviceId: id }, CALL);
+    for (const { id } of this.services) await this.removeService(id);
   }
 
   async #update(change: (spec: ServiceSpec) => ServiceSpec, names = SERVICE_NAMES): Promise<void> {
@@ -144,16 +190,20 @@ export class Operator {
       .map(({ id }) => id);
   }
 
-  #spec(name: string, networkIds: readonly string[]): ServiceSpec {
+  #somePorts(name: string): readonly number[] {
+    return name === 'web' || this.world.chance(0.3) ? [portOf(name)] : [];
+  }
+
+  #spec(name: string, networkIds: readonly string[], published = this.#somePorts(name)): ServiceSpec {
     const { world } = this;
-    const port = { publishedPort: 8_000 + SERVICE_NAMES.indexOf(name), targetPort: 80 + randomInt(world.random, 2) };
+    const ports = published.map((publishedPort) => ({ publishedPort, targetPort: 80 + randomInt(world.random, 2) }));
     const mode = world.chance(0.5) ? EndpointSpec_ResolutionMode.DNSRR : EndpointSpec_ResolutionMode.VIP;
-    const isPublished = name === 'web' || world.chance(0.3);
+    const isPublished = ports.length > 0;
     return create(ServiceSpecSchema, {
       annotations: { name },
       task: this.#task(networkIds, somePortLabels(world, isPublished, networkIds)),
       mode: { case: 'replicated', value: { replicas: BigInt(1 + randomInt(world.random, 3)) } },
-      endpoint: isPublished ? { ports: [port] } : { mode },
+      endpoint: isPublished ? { ports } : { mode },
       update: {
         parallelism: 1n,
         monitor: durationFromMs(500),
@@ -170,6 +220,10 @@ export class Operator {
       restart: { condition: RestartPolicy_RestartCondition.ANY, delay: durationFromMs(1_000) },
     };
   }
+}
+
+function portOf(name: string): number {
+  return 8_000 + SERVICE_NAMES.indexOf(name);
 }
 
 export function nameOf({ spec }: Pick<Service | Network, 'spec'>): string {

@@ -20,10 +20,14 @@ interface Request {
 }
 
 /** Every request must be able to arrive at each of its targets, and nowhere else. */
-export async function unreached(world: World, containers: readonly EngineContainer[]): Promise<readonly string[]> {
+export async function unreached(
+  world: World,
+  containers: readonly EngineContainer[],
+  clients = containers,
+): Promise<readonly string[]> {
   const names = new Set([...SERVICE_NAMES, ...containers.map(serviceOf)]);
   for (const name of names) {
-    for (const request of requestsFor(world, name, containers, containers)) {
+    for (const request of requestsFor(world, name, clients, containers)) {
       const fault = await faultOf(request, request.targets.length);
       if (fault !== undefined) return [fault];
     }
@@ -43,8 +47,9 @@ export function changedAddresses({ cluster }: World, containers: readonly Engine
 /**
  * Sends requests after every change. None may fail while its service has a task in service. Returns a function that ends
  * it.
+ * @param targets the containers at which requests may arrive.
  */
-export function watchRequests(world: World): () => void {
+export function watchRequests(world: World, targets = () => world.running): () => void {
   let isPlanned = false;
   const round = (): void => {
     isPlanned = false;
@@ -54,7 +59,7 @@ export function watchRequests(world: World): () => void {
     const clients = running
       .filter(({ state }) => state === 'running' || (state === 'healthy' && world.chance(0.15)))
       .filter(({ task }) => !hasLostAddress(world, task));
-    for (const request of SERVICE_NAMES.flatMap((name) => requestsFor(world, name, clients, running))) {
+    for (const request of SERVICE_NAMES.flatMap((name) => requestsFor(world, name, clients, targets()))) {
       if (!request.targets.some(({ isInService }) => isInService)) continue;
       faultOf(request, 1).then(
         (fault) => fault === undefined || world.fail(new Error(`no request fails: ${fault}`)),

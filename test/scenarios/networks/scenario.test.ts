@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { runNetworks } from './scenario.js';
 
 /** Number of runs. `SIM_SEED` replays a single seed. */
-const SEEDS = Number(process.env['SIM_SEEDS'] ?? 3);
+const SEEDS = Number(process.env['SIM_SEEDS'] ?? 4);
 const REPLAYED = process.env['SIM_SEED'];
 
 const seeds = REPLAYED === undefined ? Array.from({ length: SEEDS }, (_, i) => i + 1) : [Number(REPLAYED)];

@@ -1,4 +1,4 @@
-import { NodeStatus_State, taskName, TaskState, taskState, UpdateStatus_UpdateState } from '../../../src/api/index.js';
+import { taskName, TaskState, taskState, UpdateStatus_UpdateState } from '../../../src/api/index.js';
 import { errorText } from '../../../src/base/index.js';
 import { placeKey, planOf } from '../../../src/overlay/index.js';
 import { CHECK_PERIOD_MS, checkPeriods } from '../../../src/overlay/check-periods.js';
@@ -7,6 +7,7 @@ import type { SeedOptions } from '../harness/seed-run.test-helper.js';
 import { Faults } from './faults.js';
 import type { Host } from './host.js';
 import { leftovers } from './leftovers.js';
+import { areNodesReady, LostNode } from './lost-node.js';
 import { nameOf, Operator } from './operator.js';
 import { changedAddresses, serviceOf, unreached, watchRequests } from './requests.js';
 import { World } from './world.js';
@@ -27,12 +28,15 @@ const TIDY_MS_MAX = 45_000;
 const IDLE_PER_SECOND_MAX = 13;
 const COUNTED_MS = 2_000;
 
+/** Seeds that are multiples of this lose a node. */
+const LOST_NODE_EVERY = 4;
+
 /** The name of a network that fails permanently on one node, and of its service. */
 const DOOMED = 'doomed';
 
 /**
- * Runs services with networks through restarts and updates, during which no request may fail, or through random
- * faults. Soon after the last one, exactly the healthy tasks must be reached, with no problem, an idle gossip and
+ * Runs services with networks through restarts and updates, during which no request may fail, through random
+ * faults, or through the loss of a node. Soon after the last one, exactly the healthy tasks must be reached, with no problem, an idle gossip and
  * nothing left over.
  * @throws an Error with the seed.
  */
@@ -40,7 +44,7 @@ export async function runNetworks({ seed, tailLines }: SeedOptions): Promise<{ r
   const world = new World(seed, tailLines !== undefined);
   const { trace } = world.cluster;
   try {
-    await new Scenario(world).run();
+    await new Scenario(world).run(seed % LOST_NODE_EVERY === 0);
   } catch (error) {
     throw new Error(`seed ${seed}: ${errorText(error)}\n${trace.tail(tailLines ?? 1)}`, { cause: error });
   }
@@ -57,11 +61,12 @@ class Scenario {
     this.#faults = new Faults(world, this.#operator);
   }
 
-  async run(): Promise<void> {
+  async run(losesNode: boolean): Promise<void> {
     const { world } = this;
     await this.#begin();
     await this.#settle();
-    if (world.chance(0.35)) await this.#disturb();
+    if (losesNode) await this.#loseNode();
+    else if (world.chance(0.35)) await this.#disturb();
     else await this.#harm();
     if (world.chance(0.2)) {
       await world.cluster.wait(this.#operator.removeServices());
@@ -97,6 +102,13 @@ class Scenario {
     if (failed !== undefined) throw new Error(`no task fails: ${taskName(failed)}: ${failed.status?.err}`);
     stopWatching();
     if (world.chance(0.3)) await this.#endUnseen();
+  }
+
+  async #loseNode(): Promise<void> {
+    const { world } = this;
+    const host = world.pick(world.hosts.slice(1));
+    const deps = { world, operator: this.#operator, faults: this.#faults, settle: () => this.#settle() };
+    if (host !== undefined) await new LostNode(host, deps).run();
   }
 
   async #harm(): Promise<void> {
@@ -226,8 +238,8 @@ class Scenario {
   #unsettled(): readonly string[] {
     const { cluster, hosts } = this.world;
     if (cluster.leader === undefined) return ['nobody leads'];
-    const [nodes, all] = cluster.view((tx) => [tx.find('node', by.all()), tx.find('task', by.all())] as const);
-    if (nodes.some(({ status }) => status?.state !== NodeStatus_State.READY)) return ['a node is not ready'];
+    const all = cluster.view((tx) => tx.find('task', by.all()));
+    if (!areNodesReady(this.world)) return ['a node is not ready'];
     const tasks = all.filter(
       (task) => task.desiredState === TaskState.RUNNING && taskState(task) === TaskState.RUNNING,
     );

@@ -16,9 +16,14 @@ const POLL_PERIOD_MS = 1_000;
 export class World {
   readonly cluster: SimCluster;
   readonly random: SeededRandom;
+  /** The hosts in service. */
   readonly hosts: Host[] = [];
+  /** Hosts that count as down or were removed, but still take packets. */
+  lost: readonly Host[] = [];
   readonly packets = new SimPackets((from, to) =>
-    this.cluster.network.isBlocked(from, to) ? undefined : this.hosts.find(({ kernel }) => kernel.host === to)?.kernel,
+    this.cluster.network.isBlocked(from, to)
+      ? undefined
+      : [...this.hosts, ...this.lost].find(({ kernel }) => kernel.host === to)?.kernel,
   );
   /** Called when something has changed that a request could notice. */
   onChanged: (() => void) | undefined;
@@ -68,6 +73,20 @@ export class World {
     this.hosts.push(host);
     host.startSwarmd();
     await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
+  }
+
+  lose(host: Host): void {
+    this.hosts.splice(this.hosts.indexOf(host), 1);
+    this.lost = [...this.lost, host];
+  }
+
+  regain(host: Host): void {
+    this.forget(host);
+    this.hosts.push(host);
+  }
+
+  forget(host: Host): void {
+    this.lost = this.lost.filter((other) => other !== host);
   }
 
   /** Has the current or the next step throw. */
