@@ -18,7 +18,7 @@ export type FindingCode =
   | 'data-outside-volumes'
   | 'data-elsewhere' | 'data-unpinned' | 'data-left-behind' | 'data-overlap' | 'data-missing' | 'data-made-anew'
   | 'data-outdated' | 'data-node-rejoined' | 'data-node-removed' | 'data-stranded' | 'data-two-stacks' | 'data-left'
-  | 'data-old-copy-in-use'
+  | 'data-old-copy-in-use' | 'data-newer-copy'
   | 'data-second-server' | 'data-two-writers' | 'data-unsettled' | 'backup-failed' | 'backup-overdue' | 'backup-missing'
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
   | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup' | 'backup-pending' | 'backup-test-overdue'

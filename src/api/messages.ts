@@ -29,6 +29,7 @@ export * as csi from './gen/csi/v1/csi_pb.js';
 export * as gossip from './gen/docker/engine/gossip/gossip_pb.js';
 export * as netextra from './gen/docker/engine/netextra/extra_pb.js';
 export * as raftpb from './gen/raftpb/raft_pb.js';
+export * from './gen/swarmkit/v1/copies_pb.js';
 export * from './gen/swarmkit/v1/data_loss_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
 export * from './gen/swarmkit/v1/old_copies_pb.js';

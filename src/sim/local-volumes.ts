@@ -141,9 +141,10 @@ export class SimVolumes implements LocalVolumes {
     }
   }
 
-  async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
+  async list(signal: AbortSignal, names?: readonly string[]): ReturnType<LocalVolumes['list']> {
     await sleep(this.clock, CALL_MS, signal);
-    const listed = [...this.volumes].filter(([name, { stamp }]) => !isAnonymousName(name) || stamp?.id);
+    const named = [...this.volumes].filter(([name]) => names?.includes(name) ?? true);
+    const listed = named.filter(([name, { stamp }]) => !isAnonymousName(name) || stamp?.id);
     return listed.map(([name, volume]) => ({
       name,
       labels: volume.labels,

@@ -84,7 +84,7 @@ describe('data prune', () => {
   it.each<[string, () => unknown]>([
     ['something outside the swarm has written to it', () => writeOn('w1')],
     [
-      'its node cannot tell',
+      'it has the files that a move has left, perhaps changed since',
       () => Object.assign(volumesOn('w1').volumes.get('pg')?.stamp ?? {}, { fingerprint: undefined }),
     ],
     ['it may be the last copy, because w2 may not have', () => volumesOn('w2').volumes.delete('pg')],
@@ -116,7 +116,7 @@ describe('data prune', () => {
 
   it('takes a name for no proof that the swarm has set a volume aside', async () => {
     put('w1', ASIDE);
-    expect(await dialogue.answer('data prune --yes')).toContain(`anyway: swarmctl data prune ${ASIDE} --node w1`);
+    expect(await dialogue.answer('data prune --yes')).toContain(`swarmctl data prune ${ASIDE} --node w1`);
     expect(namesOn('w1')).toEqual([ASIDE]);
     await run(`data prune ${ASIDE} --node w1 --yes`);
     expect(namesOn('w1')).toEqual([]);
@@ -205,6 +205,8 @@ describe('a move back', () => {
     expect(await dialogue.answer('data move pg --to w1 --replace')).toContain('kept in volume pg.swarmkit-old-');
     expect(asides()).toEqual([expect.arrayContaining(['newer row'])]);
     expect(await dialogue.answer('data prune --yes')).toContain('the files of pg that a move has replaced');
+    expect(asides()).toHaveLength(1);
+    await run(`data prune ${namesOn('w1').find((name) => name !== 'pg')} --yes`);
     expect(asides()).toEqual([]);
   });
 

@@ -15,8 +15,8 @@ export interface LocalVolumes {
    * remove a volume that was created after it had chosen what to keep, or protect one that the move must remove.
    */
   readonly turns: OneAtATime;
-  /** Lists the volumes. Anonymous ones are left out, unless they have a stamp. */
-  list(signal: AbortSignal): Promise<Omit<NodeVolume, '$typeName' | '$unknown'>[]>;
+  /** Lists the volumes, or only those with these names. Anonymous ones are left out, unless they have a stamp. */
+  list(signal: AbortSignal, names?: readonly string[]): Promise<Omit<NodeVolume, '$typeName' | '$unknown'>[]>;
   /** Only while the volume is not open. Undefined if it does not exist. */
   inspect(name: string, signal: AbortSignal): Promise<LocalVolume | undefined>;
   /** Measures the volume by looking at every file. It only reads, so it may be called at any time. */

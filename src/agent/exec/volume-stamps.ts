@@ -1,3 +1,5 @@
+import type { CopyCause } from '../../api/index.js';
+
 /** A record beside a volume that tells it from a later volume of the same name. */
 export interface Stamp {
   /** Empty while the volume has no stamp. */
@@ -8,6 +10,15 @@ export interface Stamp {
   readonly outdatedMs?: number | undefined;
   /** The fingerprint of its files at the time when a move took them away. */
   readonly fingerprint?: string | undefined;
+  /** Why it has stopped being the current copy. `Departure` in copies.proto explains the fields. */
+  readonly departure?:
+    | {
+        readonly cause: CopyCause;
+        readonly atMs?: number | undefined;
+        readonly backupMs?: number | undefined;
+        readonly isDiscontinued: boolean;
+      }
+    | undefined;
 }
 
 export interface StampedVolume {

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 
 import type { Stamp } from '../../agent/index.js';
 import {
+  CopyCause,
   create,
   DataRecordSchema,
   Mount_Type,
@@ -24,6 +25,7 @@ const [NONE, USED, GIVEN_UP] = [
   { id: 'a', movedTo: '' },
   { id: 'a', movedTo: 'there' },
 ];
+const MOVED = { ...GIVEN_UP, fingerprint: 'now' };
 const ANONYMOUS = 'a'.repeat(64);
 const MOUNTED = 'b'.repeat(64);
 const IMAGES = ['swarmkit.invalid/web:1', 'swarmkit.invalid/web:2'];
@@ -37,14 +39,19 @@ const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> =
   [MOUNTED]: [undefined],
   own: [USED, { nodeId: 'here' }],
   unstamped: [NONE, { nodeId: 'here' }],
-  outdated: [GIVEN_UP, { nodeId: 'here' }],
+  outdated: [MOVED, { nodeId: 'here' }],
   rejoined: [USED, { nodeId: 'there' }],
-  left: [{ ...GIVEN_UP, fingerprint: 'now' }, { nodeId: 'there' }],
+  left: [MOVED, { nodeId: 'there' }],
   'left-and-changed': [{ ...GIVEN_UP, fingerprint: 'earlier' }, { nodeId: 'there' }],
-  'left-for-down': [GIVEN_UP, { nodeId: 'down' }],
-  'left-for-lost': [GIVEN_UP, { nodeId: 'there', check: { trouble: VolumeTrouble.MISSING } }],
-  'left-just-now': [GIVEN_UP, { nodeId: 'there', arriving: true }],
-  'left-for-moving': [GIVEN_UP, { nodeId: 'there', movingTo: 'down' }],
+  'left-by-a-restore': [GIVEN_UP, { nodeId: 'there' }],
+  'left-before-a-restore': [
+    { ...MOVED, departure: { cause: CopyCause.MOVE, isDiscontinued: true } },
+    { nodeId: 'there' },
+  ],
+  'left-for-down': [MOVED, { nodeId: 'down' }],
+  'left-for-lost': [MOVED, { nodeId: 'there', check: { trouble: VolumeTrouble.MISSING } }],
+  'left-just-now': [MOVED, { nodeId: 'there', arriving: true }],
+  'left-for-moving': [MOVED, { nodeId: 'there', movingTo: 'down' }],
   'own.swarmkit-old-20260101-000000': [NONE],
   'own.swarmkit-restore-1': [NONE],
   arriving: [NONE],

@@ -38,10 +38,15 @@ export async function sparedAmong(
     const { stamp } = await deps.volumes.stamps.read(name, signal);
     const isLeftOver = isGivenUp(stamp) && answer?.volumesElsewhere.includes(name) === true;
     const isNeeded = answer === undefined ? mayBeNeeded(name, stamp, deps) : !isLeftOver;
-    // What was written to an outdated copy is in no other.
-    if (isNeeded || (await otherWritesTo(name, deps.volumes, signal)) === 'some') volumes.add(name);
+    if (isNeeded || (await mayHaveOwnWrites(name, stamp, deps, signal))) volumes.add(name);
   }
   return { volumes: present.volumes.filter((name) => volumes.has(name)), images: answer?.images ?? present.images };
+}
+
+/** Whether the swarm has left this copy, and another is not known to have its files. Only `data prune` deletes such. */
+async function mayHaveOwnWrites(name: string, stamp: Stamp | undefined, deps: SparedDeps, signal: AbortSignal) {
+  if (!isGivenUp(stamp) && stamp?.departure === undefined) return false;
+  return stamp?.departure?.isDiscontinued === true || (await otherWritesTo(name, deps.volumes, signal)) !== 'none';
 }
 
 /** As far as this node can tell by itself. It may not be able to read stamps. */

@@ -97,11 +97,9 @@ export class EngineVolumes implements LocalVolumes {
     });
   }
 
-  async list(signal: AbortSignal): ReturnType<LocalVolumes['list']> {
-    type Listed = { readonly Volumes: readonly (EngineVolume & { readonly Name: string })[] | null };
-    const { Volumes } = await this.engine.call<Listed>({ method: 'GET', path: '/volumes' }, signal);
+  async list(signal: AbortSignal, names?: readonly string[]): ReturnType<LocalVolumes['list']> {
     const listed = [];
-    for (const { Name, Labels, Driver, Options } of Volumes ?? []) {
+    for (const { Name, Labels, Driver, Options } of await this.#named(names, signal)) {
       const { stamp } = await this.stamps.read(Name, signal);
       if (isAnonymousName(Name) && !stamp?.id) continue;
       listed.push({
@@ -266,6 +264,16 @@ export class EngineVolumes implements LocalVolumes {
       await close();
       throw error;
     }
+  }
+
+  async #named(names: readonly string[] | undefined, signal: AbortSignal) {
+    type Named = EngineVolume & { readonly Name: string };
+    if (names !== undefined) {
+      const found = await Promise.all(names.map((name) => this.engine.find<Named>(volumePath(name), signal)));
+      return found.filter((volume) => volume !== undefined);
+    }
+    const request = { method: 'GET', path: '/volumes' } as const;
+    return (await this.engine.call<{ readonly Volumes: readonly Named[] | null }>(request, signal)).Volumes ?? [];
   }
 
   /** The agent removes the containers of a removed service at the same time, which the engine reports as a conflict. */

@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path';
 
 import type { Stamp, StampedVolume, VolumeStamps } from '../../agent/exec/index.js';
+import type { CopyCause } from '../../api/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import { NodeDisk } from '../../platform/storage/disk.js';
 import type { Engine } from './engine.js';
@@ -54,18 +55,34 @@ export class EngineStamps implements VolumeStamps {
 
 function stampIn(content: Uint8Array): Stamp {
   try {
-    const { id, movedTo, fingerprint, outdatedMs } = JSON.parse(Buffer.from(content).toString()) as Record<
-      string,
-      unknown
-    >;
+    const fields = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
+    const { id, movedTo, fingerprint, outdatedMs } = fields;
+    const departure = departureIn(fields['departure']);
     if (typeof id !== 'string' || typeof movedTo !== 'string') return NO_STAMP;
     return {
       id,
       movedTo,
       ...(typeof fingerprint === 'string' && { fingerprint }),
       ...(typeof outdatedMs === 'number' && { outdatedMs }),
+      ...(departure && { departure }),
     };
   } catch {
     return NO_STAMP;
   }
+}
+
+function departureIn(value: unknown): Stamp['departure'] {
+  const { cause, atMs, backupMs, isDiscontinued } = (value ?? {}) as Record<string, unknown>;
+  if (!isCause(cause)) return undefined;
+  return {
+    cause,
+    isDiscontinued: isDiscontinued === true,
+    ...(typeof atMs === 'number' && { atMs }),
+    ...(typeof backupMs === 'number' && { backupMs }),
+  };
+}
+
+/** A later release may have written a number that this one does not know. It is passed on to the leader. */
+function isCause(value: unknown): value is CopyCause {
+  return Number.isInteger(value);
 }

@@ -37,7 +37,13 @@ export const data: Feature = {
   services: () => [
     {
       service: Data,
-      reads: [Data.method.listData, Data.method.listStackData, Data.method.listOldCopies, Data.method.planDrain],
+      reads: [
+        Data.method.listData,
+        Data.method.listStackData,
+        Data.method.listCopies,
+        Data.method.listOldCopies,
+        Data.method.planDrain,
+      ],
       freshChanges: [Data.method.removeStackData, Data.method.pruneData],
     },
     { service: VolumeChecks, reads: VolumeChecks.methods },

@@ -155,7 +155,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     await run('docker compose down');
     expect(await run('swarmctl data prune --node m1 --yes')).toContain('keep shop_rows on m1: something outside');
     const said = await run('swarmctl stack rm shop --to-compose --yes');
-    expect(said).toContain('shop_rows on m1 was written to after its data had moved');
+    expect(said).toContain('shop_rows on m1 has what something outside the swarm has written after a move');
     expect(said).toContain('.env on m1 lacks the stored value of PASSWORD:');
     const aside = /shop_rows\.swarmkit-old-[\d-]+/.exec(said)?.[0];
     expect(await run(`docker run --rm --volume ${aside}:/old busybox cat /old/log`)).toBe('compose\nnewer\n');
@@ -166,7 +166,8 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     expect(await inCompose(READ)).toBe('named compose w1\n');
 
     const pruned = await run('swarmctl data prune --yes');
-    expect(pruned).toContain(`deleted ${aside} on m1`);
+    expect(pruned).toContain(`keep ${aside} on m1 until`);
+    expect(await run(`swarmctl data prune ${aside} --yes`)).toContain(`deleted ${aside} on m1`);
     expect(pruned).toContain('deleted shop_rows on w1');
     expect(await w1.engine.ok(words('volume ls --quiet'))).not.toContain('shop_rows');
     expect(await inCompose(READ)).toBe('named compose w1\n');

@@ -1,6 +1,13 @@
 import { warningInLine, type MoveDataResponse } from '../../../api/index.js';
-import { listOf } from '../../../base/index.js';
-import { moveVolumes, outageMsOf, UNLESS_SWITCHED } from '../../../features/data/client/volumes.js';
+import { Code, isSwarmError, listOf, SwarmError, within } from '../../../base/index.js';
+import type { Report } from '../../../features/connection.js';
+import {
+  listVolumes,
+  moveVolumes,
+  outageMsOf,
+  UNLESS_SWITCHED,
+  type MoveEvent,
+} from '../../../features/data/client/volumes.js';
 import { asStep, followAsStep, type ShowStep } from '../as-step.js';
 import { readVolumeNames } from '../names.js';
 import { copyProgress, roundedTime } from '../render/copy-progress.js';
@@ -21,10 +28,12 @@ export async function moveAndShow(
   const { report } = session;
   const label = listOf((request.volumes ?? []).map(await readVolumeNames(session)));
   const moving = asStep(session, { label, done: `moved to ${nodeName}`, prefix: '' }, (show) =>
-    move(session, request, show),
+    move(session, request, nodeName, show),
   );
-  const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch((error: unknown) => {
-    report.explain({ interruption: `interrupted; ${UNLESS_SWITCHED}` });
+  const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch(async (error: unknown) => {
+    const isTimeUp = isSwarmError(error, Code.DEADLINE_EXCEEDED) && session.timeLimit.leftMs === 0;
+    const standing = isTimeUp ? await placesAfterTimeout(session, request) : [];
+    report.explain({ interruption: `interrupted; ${UNLESS_SWITCHED}`, standing });
     throw error;
   });
   const switchedMs = session.clock.monotonicMs();
@@ -46,9 +55,35 @@ export async function moveAndShow(
   return moved.serviceIds;
 }
 
-function move(session: Session, request: MoveRequest, show: ShowStep): Promise<MoveDataResponse> {
+async function placesAfterTimeout(session: Session, { volumes = [], nodeId }: MoveRequest): Promise<string[]> {
+  const listed = await listVolumes(session, false).catch(() => []);
+  const places = listed
+    .filter(({ name }) => volumes.includes(name))
+    .map((one) => `${one.name} ${one.nodeId === nodeId ? 'has arrived' : 'stays'} on ${one.hostname}`);
+  return [`the move is cancelled; ${places.length > 0 ? places.join(', ') : UNLESS_SWITCHED}`];
+}
+
+/** The time limit alone would let the move go on for a while, as it does for waits that report a last state. */
+async function move(
+  session: Session,
+  request: MoveRequest,
+  nodeName: string,
+  show: ShowStep,
+): Promise<MoveDataResponse> {
+  const { clock, timeLimit, data } = session;
+  const run = (signal: AbortSignal) =>
+    moveVolumes({ data, stream: { ...session.stream, signal } }, request, progressShower(session, show));
+  if (timeLimit.leftMs === Infinity) return run(session.signal);
+  return within(clock, timeLimit.leftMs, session.signal, run).catch((error: unknown) => {
+    if (!isSwarmError(error, Code.DEADLINE_EXCEEDED) || timeLimit.leftMs > 0) throw error;
+    throw new SwarmError(error.code, `gave up waiting for the move to ${nodeName}: --timeout covers the whole command`);
+  });
+}
+
+function progressShower(session: Session, show: ShowStep): Report<MoveEvent> {
   const startsMs = new Map<string, number>();
-  return moveVolumes(session, request, ({ step, bytes, totalBytes }) => {
+  return ({ step, bytes, totalBytes, losses }) => {
+    if (losses !== undefined) return session.report.warnOfLosses(losses);
     const nowMs = session.clock.monotonicMs();
     if (!startsMs.has(step)) startsMs.set(step, nowMs);
     // A warning comes before the outage, while Ctrl-C can still avoid it.
@@ -56,7 +91,7 @@ function move(session: Session, request: MoveRequest, show: ShowStep): Promise<M
     if (warning !== undefined) return session.report.warn(warning);
     const elapsedMs = nowMs - (startsMs.get(step) ?? nowMs);
     return show(step, { amount: bytes === 0n ? '' : copyProgress(bytes, totalBytes, elapsedMs) });
-  });
+  };
 }
 
 /** @param switchedMs undefined if the command has not waited for the tasks. */

@@ -1,7 +1,18 @@
 import { Option } from 'commander';
 
-import { explainOlderLeader, OldCopySchema, type OldCopies, type OldCopy } from '../../../api/index.js';
+import {
+  create,
+  DataLoss_Fate,
+  DataLossSchema,
+  explainOlderLeader,
+  msFromTimestamp,
+  OldCopySchema,
+  type DataLoss,
+  type OldCopies,
+  type OldCopy,
+} from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
+import { isAsideName, minuteText } from '../../../features/data/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { errorLine, ReportedFailure, type Noun } from '../program.js';
@@ -71,20 +82,26 @@ function noteFailures(session: Session, failures: OldCopies['failures']): Promis
   return session.notes(texts, 'Warning: ');
 }
 
-/** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named. */
+/** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named or due. */
 async function prune(session: Session, names: readonly string[], flags: PruneFlags): Promise<void> {
   const nodeId = flags.node === undefined ? '' : (await resolveReadyNode(session, flags.node)).id;
   const { copies, failures } = await session.data.listOldCopies({ nodeId }, session.stream).catch(explain);
   await noteFailures(session, failures);
   const areNamed = names.length > 0;
   const listed = areNamed ? namedCopies(copies, names, flags) : copies;
-  const chosen = listed.filter(({ keepReason, warning }) => keepReason === '' && (areNamed || warning === ''));
-  await session.notes(listed.map((copy) => (chosen.includes(copy) ? deleteLine(session, copy) : keepLine(copy))));
+  const isChosen = ({ keepReason, warning, isDue }: OldCopy): boolean =>
+    keepReason === '' && (areNamed || warning === '' || isDue);
+  const chosen = listed.filter(isChosen);
+  for (const copy of listed)
+    await (isChosen(copy) ? session.note(oneLine(deleteLine(session, copy))) : noteKept(session, copy));
+  await session.report.warnOfLosses(chosen.flatMap((copy) => lossWith(copy, flags.yes !== true) ?? []));
   if (listed.length === 0) await session.note('found no old copies');
   const count = chosen.length === 1 ? '1 old copy' : `${chosen.length} old copies`;
   if (chosen.length > 0 && flags.yes !== true) await confirm(session, `Permanently delete ${count}?`);
   let hasFailed = areNamed && chosen.length < listed.length;
-  for (const copy of chosen) if (!(await deleteAndTell(session, copy))) hasFailed = true;
+  // A copy that is contained in another goes first, because it would be the last one after that.
+  const ordered = chosen.toSorted((a, b) => Number(a.loss !== undefined) - Number(b.loss !== undefined));
+  for (const copy of ordered) if (!(await deleteAndTell(session, copy))) hasFailed = true;
   if (hasFailed) throw new ReportedFailure();
 }
 
@@ -114,13 +131,28 @@ function deleteLine({ clock }: Session, copy: OldCopy): string {
   const size = copy.sizeBytes === undefined ? '' : sizeText(copy);
   const facts = [copy.content, size, ago(copy.since, clock.nowMs())].filter((fact) => fact !== '');
   const line = `delete ${titleOf(copy)} (${facts.join(', ')})`;
-  return copy.warning === '' ? line : `${line}, although ${copy.warning}`;
+  return copy.warning === '' || copy.sparedUntil !== undefined ? line : `${line}, although ${copy.warning}`;
 }
 
-function keepLine(copy: OldCopy): string {
-  if (copy.keepReason !== '') return `keep ${titleOf(copy)}: ${copy.keepReason}`;
-  const command = commandLine(argv`swarmctl data prune ${copy.name} --node ${copy.hostname}`);
-  return `keep ${titleOf(copy)}: ${copy.warning}; to delete it anyway: ${command}`;
+/** @param isAsked whether a question follows. Otherwise the command that returns to the copy would come too late. */
+function lossWith(copy: OldCopy, isAsked: boolean): DataLoss | undefined {
+  const { name, hostname, loss, standing, warning } = copy;
+  if (standing !== undefined) return loss === undefined || isAsked ? loss : { ...loss, remedy: '', remedyCommand: '' };
+  // A leader before release 0.15.0 does not know what a copy holds.
+  if (warning === '' && !isAsideName(name)) return undefined;
+  const text = `${titleOf(copy)} may have writes that no other copy has, and will be deleted`;
+  return create(DataLossSchema, { fate: DataLoss_Fate.DELETED, name, hostname, isUncertain: true, text });
+}
+
+function noteKept(session: Session, copy: OldCopy): Promise<void> {
+  const { name, hostname, keepReason, warning, sparedUntil, loss } = copy;
+  if (keepReason !== '') return session.note(oneLine(`keep ${titleOf(copy)}: ${keepReason}`));
+  const until = sparedUntil === undefined ? '' : ` until ${minuteText(msFromTimestamp(sparedUntil))}`;
+  return session.report.note(
+    oneLine(`keep ${titleOf(copy)}${until}: ${warning}`),
+    ...(loss?.remedyCommand ? [{ text: loss.remedy, command: loss.remedyCommand }] : []),
+    { text: 'to delete it anyway', command: commandLine(argv`swarmctl data prune ${name} --node ${hostname}`) },
+  );
 }
 
 function titleOf({ name, hostname }: OldCopy): string {

@@ -261,7 +261,11 @@ async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: R
   if (mode === RestoreMode.COPY || mode === RestoreMode.TEST || volumes.length === 0) return session.report.settle();
   if (plan.services.length > 0)
     await session.report.note(`for the switch, these services restart: ${listOf(plan.services, Infinity)}`);
-  await session.report.detail(...volumes.flatMap(keptLines));
+  await session.report.warnOfLosses(
+    plan.losses.map((loss) => ({ ...loss, text: loss.text.replace(loss.name, () => shownName(loss.name)) })),
+  );
+  // A leader before release 0.15.0 names no losses.
+  if (plan.losses.length === 0) await session.notes(volumes.flatMap(keptLines));
   const question = mode === RestoreMode.UNDO ? 'Go back?' : 'No files are deleted. Restore, and switch over?';
   if (flags.yes !== true) return confirm(session, question);
   await session.report.settle();

@@ -8,6 +8,7 @@ import {
   forgetVolume,
   listVolumes,
   listVolumesAndCopies,
+  planAssignment,
 } from '../../../features/data/client/volumes.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { confirm } from '../confirm.js';
@@ -120,15 +121,14 @@ export function addDataCommands(program: Program): void {
 
 async function list(session: Session, _args: readonly string[], flags: ListFlags): Promise<void> {
   const isQuiet = flags.quiet === true;
-  if (flags.old !== true && (isQuiet || session.flags.json))
-    return printVolumes(session, await listVolumes(session, !isQuiet), isQuiet);
+  if (flags.old !== true && isQuiet) return printVolumes(session, await listVolumes(session, false), true);
   const { volumes, oldCopies } = await listVolumesAndCopies(session);
   if (flags.old === true) {
     if (oldCopies === undefined) throw needsNewerLeader('list old copies');
     return printOldCopies(session, oldCopies, isQuiet);
   }
   await printVolumes(session, volumes, false);
-  if (oldCopies !== undefined) await noteOldCopies(session, oldCopies);
+  if (oldCopies !== undefined && !session.flags.json) await noteOldCopies(session, oldCopies);
 }
 
 async function printVolumes(session: Session, volumes: readonly DataVolume[], isQuiet: boolean): Promise<void> {
@@ -194,11 +194,11 @@ function stallMsOf({ stallTimeout }: MoveFlags): bigint {
 async function assign(session: Session, volumes: readonly string[], flags: AssignFlags): Promise<void> {
   if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
   const node = await resolveReadyNode(session, flags.node);
-  const send = (dryRun: boolean) => assignVolumes(session, { volumes: [...volumes], nodeId: node.id, dryRun });
-  for (const line of await send(flags.yes !== true)) await session.note(oneLine(line));
-  if (flags.yes !== true) {
-    await confirm(session, 'Assign?');
-    await send(false);
-  }
+  const request = { volumes: [...volumes], nodeId: node.id };
+  const { consequences, losses } = await planAssignment(session, request);
+  for (const line of consequences) await session.note(oneLine(line));
+  await session.report.warnOfLosses(losses);
+  if (flags.yes !== true) await confirm(session, 'Assign?');
+  await assignVolumes(session, request);
   for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);
 }

@@ -14,7 +14,8 @@ import {
   type NodeSpec,
 } from '../../../api/index.js';
 import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
-import { refusedRemovalAdvice, removalAdvice } from '../../../features/data/client/node-advice.js';
+import { listCopies } from '../../../features/data/client/copies.js';
+import { refusedRemovalAdvice, removalAdvice, removalLosses } from '../../../features/data/client/node-advice.js';
 import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
@@ -125,8 +126,12 @@ async function waitForDemotion(session: Session, names: readonly string[]): Prom
 
 async function remove(session: Session, given: string, force: boolean): Promise<void> {
   const volumes = await volumesOn(session, await resolveNode(session, given));
+  const { node } = volumes;
+  const willBeRefused = node.managerStatus !== undefined || (!force && node.status?.state === NodeStatus_State.READY);
+  const found = willBeRefused ? undefined : await listCopies(session, {});
+  await session.report.warnOfLosses(removalLosses(node.id, found?.copies ?? []));
   try {
-    await session.control.removeNode({ nodeId: volumes.node.id, force }, session.call);
+    await session.control.removeNode({ nodeId: node.id, force }, session.call);
   } catch (error) {
     if (isSwarmError(error, Code.FAILED_PRECONDITION)) await session.notes(refusedRemovalAdvice(volumes));
     throw error;

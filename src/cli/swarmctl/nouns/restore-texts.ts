@@ -78,7 +78,7 @@ function withoutSnapshot(one: RestoredVolume): string {
 export function undoAdvice({ volumes, request }: Restore): Advice | undefined {
   if (request?.mode === RestoreMode.COPY || request?.mode === RestoreMode.TEST) return undefined;
   const kept = volumes.filter(({ place, hasFiles, isHomeLost }) =>
-    place?.homeId === place?.nodeId ? hasFiles : place?.homeId && !isHomeLost,
+    staysOnMachine(place) ? hasFiles && place?.incoming !== '' : place?.homeId && !isHomeLost,
   );
   const command = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
   return kept.length === 0
@@ -88,8 +88,8 @@ export function undoAdvice({ volumes, request }: Restore): Advice | undefined {
 
 /** Where the files are that the volume had before the restore. */
 export function keptLines({ place, nodeName, homeName, isHomeLost, hasFiles }: RestoredVolume): readonly string[] {
-  const { volume = '', homeId = '', nodeId, incoming, aside } = place ?? {};
-  const hasLeft = homeId !== '' && homeId !== nodeId;
+  const { volume = '', homeId = '', incoming, aside } = place ?? {};
+  const hasLeft = homeId !== '' && !staysOnMachine(place);
   const whose =
     hasLeft || homeId === ''
       ? `what ${nodeName} had under the name ${volume} is`
@@ -100,6 +100,10 @@ export function keptLines({ place, nodeName, homeName, isHomeLost, hasFiles }: R
       : []),
     ...(hasFiles && incoming !== '' ? [`${whose} kept in volume ${aside} on ${nodeName}`] : []),
   ];
+}
+
+function staysOnMachine(place: RestoredVolume['place']): boolean {
+  return place?.homeId === place?.nodeId || place?.isHomeRejoined === true;
 }
 
 export function stepText({ state, volumes }: Restore, shownName: (volume: string) => string): string {

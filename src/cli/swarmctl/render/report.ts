@@ -155,9 +155,14 @@ export class Reporter {
 
   /** Shows what the command is about to delete or leave behind. Call it before the question and the deed. */
   async warnOfLosses(losses: readonly DataLoss[]): Promise<void> {
-    for (const loss of losses) {
+    for (const [at, loss] of losses.entries()) {
       const { text, remedy, remedyCommand } = loss;
-      const advice = remedy === '' ? [] : [{ text: remedy, ...(remedyCommand !== '' && { command: remedyCommand }) }];
+      // A command for several volumes is printed once, after the last of them.
+      const isRepeated =
+        remedyCommand !== '' &&
+        losses.slice(at + 1).some((next) => next.remedyCommand === remedyCommand && next.text !== text);
+      const advice =
+        remedy === '' || isRepeated ? [] : [{ text: remedy, ...(remedyCommand !== '' && { command: remedyCommand }) }];
       this.warn(text, ...advice);
       await this.#warnings.get(text);
       this.terminal.lossShown?.(loss);

@@ -26,6 +26,7 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
       .map(oneLine)
       .join(report.isVerbose ? '\n' : '\n  '),
   );
+  await report.warnOfLosses(plan.losses);
   for (const warning of [...plan.unseen, ...plan.notes, ...plan.variableWarnings]) report.warn(warning);
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
   const lines: string[] = [];

@@ -39,8 +39,11 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   }
   for (const warning of warnings) report.warn(warning);
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
+  const losses = chosen.flatMap((one) => one.losses);
+  await report.warnOfLosses(losses);
+  // A leader before release 0.15.0 names no losses.
   const unsaved = chosen.filter(({ volume }) => volume?.backedUpAt === undefined).map(nameOf);
-  if (unsaved.length > 0)
+  if (losses.length === 0 && unsaved.length > 0)
     report.warn(`there is no known backup of ${listOf(unsaved)}, so those data will be lost for good`);
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};

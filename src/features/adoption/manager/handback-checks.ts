@@ -1,38 +1,52 @@
 import { posix } from 'node:path';
 
-import type { HandbackPlan } from '../../../api/index.js';
+import { CopyStanding, DataLoss_Fate, type HandbackPlan } from '../../../api/index.js';
 import { argv, commandLine, errorText, isSwarmError } from '../../../base/index.js';
+import { FULL_SEARCH } from '../../data/manager/copy-finder.js';
 import type { DataDeps } from '../../data/manager/deps.js';
-import { askForOtherWrites } from '../../data/manager/other-writes.js';
+import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
-import { judgeDeletion } from '../../data/model/index.js';
+import { lossOf } from '../../data/model/index.js';
 import { storedVariables } from '../../variables/model/records.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import { variableWarnings } from '../model/handback-variables.js';
+import { unrecordedUses } from './handback-plan.js';
 
 /**
- * A handback moves volumes to the project's node. That node may still have outdated copies of them, which the moves
- * replace. This function asks the node whether anything has written to those copies, and returns the plan with the
- * answers. An unchanged copy is listed as such, and will be deleted. A changed copy gets a note for the user. The node
- * checks again during the move.
+ * A handback moves volumes to the project's node, and delivers their files to where Compose expects them. That node may
+ * have earlier files in those places. This function asks what they hold, and returns the plan with the answers. A copy
+ * that another contains is listed as unchanged, and will be deleted. Any other is set aside, and is a loss. So are the
+ * copies of volumes without a record, which stay on their nodes.
  */
 export async function withCopiesChecked(
+  stack: string,
   plan: HandbackPlan,
-  deps: DataDeps,
+  { deps, copies: finder }: DataServer['shared'],
   signal: AbortSignal,
 ): Promise<HandbackPlan> {
-  const unchanged = new Set<string>();
-  const notes: string[] = [];
-  for (const volume of plan.moves.flatMap(({ replaced }) => replaced)) {
-    const otherWrites = await askForOtherWrites(new RemoteVolume(volume, plan.nodeId, deps, signal));
-    if (judgeDeletion({ origin: 'given', otherWrites }).action === 'delete') unchanged.add(volume);
-    if (otherWrites !== 'some') continue;
-    notes.push(
-      `${volume} on ${plan.hostname} was written to after its data had moved: Compose will not see those writes`,
-    );
-  }
-  const moves = plan.moves.map((move) => ({ ...move, unchanged: move.replaced.filter((name) => unchanged.has(name)) }));
-  return { ...plan, moves, notes: [...notes, ...plan.notes] };
+  const { nodeId } = plan;
+  const replaced = plan.moves.flatMap((move) => move.replaced);
+  const deliveries = plan.deliveries.filter(({ isInPlace }) => !isInPlace);
+  const targets = deliveries.flatMap(({ to }) => to.value ?? []);
+  const otherVolumes = deliveries.flatMap(({ to }) => (to.case === 'otherVolume' ? to.value : []));
+  const unrecorded = deps.store.view((tx) => unrecordedUses(tx, stack)).map(({ volume }) => volume);
+  const volumes = [...replaced, ...deliveries.map(({ volume }) => volume), ...otherVolumes, ...unrecorded];
+  if (volumes.length === 0) return plan;
+  const { copies } = await finder.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, signal);
+  const inTheWay = copies.filter(
+    (copy) => copy.nodeId === nodeId && (replaced.includes(copy.name) || targets.includes(copy.directory || copy.name)),
+  );
+  const elsewhere = copies.filter(
+    (copy) => unrecorded.includes(copy.volume) && copy.standing === CopyStanding.CURRENT && copy.nodeId !== nodeId,
+  );
+  const losses = [
+    ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside')),
+    ...elsewhere.map((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused')),
+  ];
+  const isContained = (name: string): boolean =>
+    inTheWay.some((copy) => copy.name === name && copy.standing === CopyStanding.CONTAINED);
+  const moves = plan.moves.map((move) => ({ ...move, unchanged: move.replaced.filter(isContained) }));
+  return { ...plan, moves, losses: losses.filter((loss) => loss !== undefined) };
 }
 
 /**

@@ -15,7 +15,6 @@ import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { beingChangedError, nodeName, planMove } from '../../data/manager/rules.js';
-import type { VolumeInstance } from '../../data/manager/stack-volume-rules.js';
 import { servicesIn } from '../../data/manager/stack-volumes.js';
 import {
   checkOf,
@@ -28,6 +27,7 @@ import {
   servicesOf,
   volumeUsers,
   withUses,
+  type VolumeInstance,
 } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import {
@@ -220,16 +220,20 @@ function movesOf(
   return moves;
 }
 
+/** The volumes without a data record that the stack's tasks have used, each with the node of such a task. */
+export function unrecordedUses(tx: ReadTransaction, stack: string): readonly Record<'volume' | 'nodeId', string>[] {
+  return servicesIn(tx, stack)
+    .flatMap(({ id }) => tx.find('task', by.service(id)))
+    .flatMap((task) => localVolumesOf(task).map((volume) => ({ volume, nodeId: task.nodeId })))
+    .filter(({ volume, nodeId }) => nodeId !== '' && dataRecord(tx, volume) === undefined);
+}
+
 /**
  * Warns of local volumes without a data record, which a handback leaves where they are. A service that runs on several
  * nodes has such a volume on each node, and none of them is the one current copy.
  */
-function unrecordedVolumeWarnings(tx: ReadTransaction, { services }: StackData): readonly string[] {
-  const uses = services
-    .flatMap(({ id }) => tx.find('task', by.service(id)))
-    .flatMap((task) => localVolumesOf(task).map((volume) => ({ volume, nodeId: task.nodeId })))
-    .filter(({ volume, nodeId }) => nodeId !== '' && dataRecord(tx, volume) === undefined);
-  return [...Map.groupBy(uses, ({ volume }) => volume)].map(([volume, own]) => {
+function unrecordedVolumeWarnings(tx: ReadTransaction, { stack }: StackData): readonly string[] {
+  return [...Map.groupBy(unrecordedUses(tx, stack), ({ volume }) => volume)].map(([volume, own]) => {
     const nodes = [...new Set(own.map(({ nodeId }) => nodeName(tx, nodeId)))].sort().join(', ');
     return `no task stays with volume ${volume}, so it is left as it is on ${nodes}, and Compose may not see its files. While the stack runs, swarmctl task cp fetches them`;
   });

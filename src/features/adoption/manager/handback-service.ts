@@ -12,11 +12,12 @@ import { argv, commandLine, invalid, isSwarmError, refusal } from '../../../base
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { removeResource, type ReadTransaction } from '../../../store/index.js';
+import { askNodes } from '../../data/manager/ask-nodes.js';
 import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { recordAfterForgetting, nodeName } from '../../data/manager/rules.js';
-import { askNodes, nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
-import { asideName, dataRecord, dataResourceName } from '../../data/model/index.js';
+import { nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
+import { asideName, dataRecord, dataResourceName, departureOn } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, withCopiesChecked } from './handback-checks.js';
@@ -38,7 +39,7 @@ export function handbackService(data: SharedData): BoundService {
       try {
         await requestHandback(plan, { deliveries, placeholders, dryRun: true }, data, signal);
         const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
-        return { ...(await withCopiesChecked(plan, data.deps, signal)), variableWarnings };
+        return { ...(await withCopiesChecked(stack, plan, data, signal)), variableWarnings };
       } catch (error) {
         if (!isSwarmError(error) || signal.aborted) throw error;
         return { ...plan, refusals: [error.message] };
@@ -168,7 +169,13 @@ async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps 
     const hasArrived = current === plan.nodeId && all.some(({ nodeId }) => nodeId === current);
     return hasArrived ? all.filter(({ nodeId }) => earlierNodeIds.includes(nodeId)) : [];
   });
-  for (const { name, nodeId } of copies) await new RemoteVolume(name, nodeId, deps, signal).stampIfAble(plan.hostname);
+  for (const { name, nodeId } of copies) {
+    const record = deps.store.view((tx) => dataRecord(tx, name));
+    await new RemoteVolume(name, nodeId, deps, signal).stampIfAble(
+      plan.hostname,
+      record && departureOn(record, nodeId),
+    );
+  }
   return [...Map.groupBy(copies, ({ nodeId }) => nodeId)].map(([nodeId, own]) => {
     const node = deps.store.view((tx) => nodeName(tx, nodeId));
     const prune = commandLine(argv`swarmctl data prune ${own.map(({ name }) => name)} --node ${node}`);

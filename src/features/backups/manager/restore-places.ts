@@ -116,8 +116,8 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
     const { nodeId, hostname } = replaced;
     const trouble = nodeTrouble(tx.get('node', nodeId));
     if (trouble !== undefined) {
-      const assign = commandLine(argv`swarmctl data assign ${first} --node NODE`);
-      const remedy = trouble === 'removed' ? `let that machine join again, and run ${assign}` : 'bring it back first';
+      const remedy =
+        trouble === 'removed' ? 'let that machine join again, and repeat this command' : 'bring it back first';
       throw refusal(`the earlier files of ${first} are on ${hostname}, which is ${trouble}: ${remedy}`);
     }
     for (const record of whatMovesWith(tx, [first]).flatMap((volume) => dataRecord(tx, volume) ?? [])) {

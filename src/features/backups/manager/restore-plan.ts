@@ -7,6 +7,7 @@ import {
   RestoredVolume_Refill,
   RestoreMode,
   RestoreSchema,
+  type DataLoss,
   type DataRecord,
   type Restore,
   type RestoredVolume,
@@ -15,6 +16,7 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
 import {
   BACKUP_LOAD_LABEL,
@@ -28,6 +30,7 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
+import { lossesOfRestore, withRejoinedHome } from './restore-losses.js';
 import {
   choosePatroniFiles,
   isRefilledByGroup,
@@ -72,7 +75,7 @@ export class RestorePlanner {
     this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, notes: [] };
   }
 
-  async run(): Promise<{ readonly restore: Restore; readonly notes: readonly string[] }> {
+  async run(): Promise<{ readonly restore: Restore; readonly notes: readonly string[]; readonly losses: DataLoss[] }> {
     const { request, deps } = this;
     checkRequest(request);
     await this.#untilNodesAreKnown();
@@ -87,7 +90,11 @@ export class RestorePlanner {
     if (request.from !== undefined && first !== undefined && volumes.every(({ lack }) => lack !== '')) {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
-    const changing = volumes.filter((restored) => this.#changes(restored));
+    const affected = volumes.filter((restored) => this.#changes(restored));
+    const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
+    const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
+    const copies = await deps.replacer.copiesOf(switched, this.signal);
+    const changing = affected.map((restored) => withRejoinedHome(restored, copies));
     this.#plan.notes.push(...this.#passwordWarnings(changing));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notes.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
@@ -101,7 +108,11 @@ export class RestorePlanner {
     });
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
-    return { restore: { ...restore, settings }, notes: this.#plan.notes };
+    const losses = [
+      ...lossesOfRestore(request.mode, restore.volumes, copies),
+      ...deps.store.view((tx) => lossesOfFellows(tx, switched)),
+    ];
+    return { restore: { ...restore, settings }, notes: this.#plan.notes, losses };
   }
 
   #passwordWarnings(volumes: readonly RestoredVolume[]): readonly string[] {

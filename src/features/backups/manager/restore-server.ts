@@ -105,7 +105,7 @@ export class RestoreServer implements Component {
     const followed = earlier.find(isUnderWay) ?? earlier.find(stillHolds);
     if (followed !== undefined) return { restore: followed };
     await this.tester.giveWay('a restore', signal);
-    const { restore, notes } = await new RestorePlanner(request, this.#deps, signal)
+    const { restore, notes, losses } = await new RestorePlanner(request, this.#deps, signal)
       .run()
       .catch(async (error: unknown) => {
         if (!signal.aborted) await this.tester.noteRefusal(request, error);
@@ -115,7 +115,7 @@ export class RestoreServer implements Component {
       error === '' ? [] : `note: an earlier attempt has failed: ${error}`,
     );
     const services = store.view((tx) => switchedBy(tx, restore)).map(nameOf);
-    return { restore, notes: [...failures, ...notes], services };
+    return { restore, notes: [...failures, ...notes], services, losses };
   }
 
   #start(tx: WriteTransaction, plan: Restore | undefined): void {

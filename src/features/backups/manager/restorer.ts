@@ -32,6 +32,7 @@ import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { explain, notesOf, PENDING_JOB, startFill, startReset, type RestoreDeps } from './restore-jobs.js';
+import { backupMsOf } from './restore-losses.js';
 import {
   filledBy,
   incomingOf,
@@ -303,7 +304,11 @@ export class Restorer implements Component {
       const volumes = restore.volumes.map((restored) => ({ ...restored, hasFiles: isKept(restored, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
     };
-    const arrivals = restore.volumes.map((restored) => ({ ...placeOf(restored), origin: originOf(restore, restored) }));
+    const arrivals = restore.volumes.map((restored) => ({
+      ...placeOf(restored),
+      origin: originOf(restore, restored),
+      backupMs: backupMsOf(restored),
+    }));
     this.#unswapped.delete(restore.id);
     await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');

@@ -27,7 +27,7 @@ import {
 
 type Files = WrittenMount & { readonly path: string };
 
-type OutdatedCopy = Pick<NodeVolume, 'name' | 'movedTo'>;
+type OutdatedCopy = Pick<PlainServer, 'source' | 'isVolume' | 'movedTo'>;
 
 /**
  * One search for plain containers, which are those outside the swarm, that run a database server on the files of a task
@@ -76,14 +76,14 @@ export class PlainServerSearch {
     const database = servedBy(plain) ?? likelyServedBy(plain);
     if (database === undefined) return undefined;
     const served = await this.#filesOf(plain, database);
-    this.#outdated ??= (await volumes.list(this.signal)).filter(({ movedTo }) => movedTo !== '');
-    for (const { name: source, movedTo } of this.#outdated) {
+    this.#outdated ??= (await volumes.list(this.signal)).flatMap(outdatedCopiesIn);
+    for (const { source, isVolume, movedTo } of this.#outdated) {
       const root = await this.#pathOf(source);
       if (served.some(({ path }) => areNested(path, root)))
         return create(PlainServerSchema, {
           container: plain.name,
           source,
-          isVolume: true,
+          isVolume,
           database: database.name,
           movedTo,
         });
@@ -175,6 +175,17 @@ export class PlainServerSearch {
     if (!this.#inspected.has(name)) this.#inspected.set(name, await this.containers.inspect(name, this.signal));
     return this.#inspected.get(name);
   }
+}
+
+/** The volume if it is outdated, and the host's folder to which it was bound before its data moved away and back. */
+function outdatedCopiesIn(volume: Pick<NodeVolume, 'name' | 'movedTo' | 'directory' | 'hasDriver'>): OutdatedCopy[] {
+  const { name, movedTo, directory, hasDriver } = volume;
+  return [
+    ...(movedTo === '' ? [] : [{ source: name, isVolume: true, movedTo }]),
+    ...(directory === '' || hasDriver
+      ? []
+      : [{ source: directory, isVolume: false, movedTo: movedTo || `volume ${name}` }]),
+  ];
 }
 
 /** The container that a task has or will get, as far as its spec tells. */

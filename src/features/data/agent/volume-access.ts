@@ -8,11 +8,18 @@ import type {
   OpenVolume,
   PassReport,
 } from '../../../agent/exec/index.js';
-import { pullFailure, type HandbackOrder, type VolumeAccess, type VolumeReportSchema } from '../../../api/index.js';
+import {
+  CopyCause,
+  pullFailure,
+  type HandbackOrder,
+  type StampOrder,
+  type VolumeAccess,
+  type VolumeReportSchema,
+} from '../../../api/index.js';
 import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
-import { isVolumeName } from '../model/index.js';
+import { isVolumeName, stampedDeparture } from '../model/index.js';
 import { fingerprintAtRest, otherWritesTo } from './other-writes.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeInspector } from './volume-inspector.js';
@@ -69,7 +76,8 @@ export function volumeAccess(
       return;
     }
     if (start.action.case === 'list') {
-      yield { case: 'volumeReport', value: { volumes: await volumes.list(signal) } };
+      const names = start.names.length === 0 ? undefined : start.names.filter(isVolumeName);
+      yield { case: 'volumeReport', value: { volumes: await volumes.list(signal, names) } };
       return;
     }
     const output = new Handoff<SentPart>();
@@ -102,7 +110,7 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
     case 'inspect':
       return reportState(volume, context);
     case 'stamp':
-      return stamp(volume, action.value.movedTo, context);
+      return stamp(volume, action.value, context);
     case 'findChanges':
       return reportChanges(volume, context);
     case 'send':
@@ -154,11 +162,12 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
  * added only right after this node has sent the volume away. At that time the files are known to be as the tasks left
  * them, and later anything may have written to them.
  */
-async function stamp(name: string, movedTo: string | undefined, context: RequestContext): Promise<void> {
+async function stamp(name: string, { movedTo, departure }: StampOrder, context: RequestContext): Promise<void> {
   const { volumes, inspector, sent, signal } = context;
-  const hasJustMoved = Boolean(movedTo) && sent.has(name);
+  // A move may fail after the volume was sent, and tasks then continue to write. So only the leader knows the cause.
+  const hasJustMoved = Boolean(movedTo) && sent.has(name) && (departure?.cause ?? CopyCause.MOVE) === CopyCause.MOVE;
   const fingerprint = hasJustMoved ? await fingerprintAtRest(name, volumes, signal) : undefined;
-  const sight = await inspector.take(name, signal, movedTo, fingerprint);
+  const sight = await inspector.take(name, signal, movedTo, fingerprint, departure && stampedDeparture(departure));
   sent.delete(name);
   await report(context, { sight });
 }

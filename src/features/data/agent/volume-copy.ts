@@ -85,13 +85,13 @@ export class IncomingVolume {
   }
 
   /** Copies the existing volume into the spare, and then removes it. */
-  async #makeRoom(old: LocalVolume, { moveId, aside, stack }: VolumeCopy): Promise<void> {
+  async #makeRoom(old: LocalVolume, { moveId, aside, stack, keepsReplaced }: VolumeCopy): Promise<void> {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
     // `aside` is the name for the old copy. A leader of an older release sends none, and has told its user that the
     // replaced files will be deleted. So no old copy is reserved then, and the files are deleted with the spare.
-    if (isAsideName(aside) && (await this.#mustKeep(old)))
+    if (isAsideName(aside) && (await this.#mustKeep(old, keepsReplaced)))
       await this.#create(aside, oldCopyLabels(`the files of ${name} that a move has replaced`, stack), moveId);
     // The engine removes no volume that a container still mounts, so the containers of earlier tasks go first.
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);
@@ -100,8 +100,9 @@ export class IncomingVolume {
   }
 
   /** Whether the files that the move replaces must be set aside instead of deleted. */
-  async #mustKeep(old: LocalVolume): Promise<boolean> {
+  async #mustKeep(old: LocalVolume, isOrdered: boolean): Promise<boolean> {
     if (isBoundToDirectory(old)) return false;
+    if (isOrdered) return true;
     const otherWrites = await otherWritesTo(this.name, this.volumes, this.signal);
     return judgeDeletion({ origin: 'given', otherWrites }).action !== 'delete';
   }

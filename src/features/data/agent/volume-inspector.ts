@@ -1,8 +1,10 @@
+import { isDeepStrictEqual } from 'node:util';
+
 import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
 import { create, VolumeSightSchema, type VolumeSight } from '../../../api/index.js';
 import { errorText, newId, OneAtATime, type Clock, type Logger, type Random } from '../../../base/index.js';
 
-type StampChange = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>>;
+type StampChange = Readonly<Record<'movedTo' | 'fingerprint', string | undefined>> & Pick<Stamp, 'departure'>;
 
 /**
  * Inspects this node's volumes for the leader, and gives each volume a stamp. The stamp is a file with a random id, by
@@ -28,19 +30,30 @@ export class VolumeInspector {
    * @param fingerprint a text that changes whenever a file of the volume changes. It shows later whether something has
    * written to the outdated copy. The stamp gets it only if this call marks the copy as outdated, and keeps it for as
    * long as the copy is outdated.
+   * @param departure why the copy is no longer current. The stamp keeps it until it gets another, or loses its mark.
    */
-  async take(volume: string, signal: AbortSignal, movedTo?: string, fingerprint?: string): Promise<VolumeSight> {
-    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, { movedTo, fingerprint }, signal));
+  async take(
+    volume: string,
+    signal: AbortSignal,
+    movedTo?: string,
+    fingerprint?: string,
+    departure?: Stamp['departure'],
+  ): Promise<VolumeSight> {
+    const change = { movedTo, fingerprint, departure };
+    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, change, signal));
     const users = exists ? await this.stamps.usersOf(volume, signal) : [];
     const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
     return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
   }
 
-  async #stamped(volume: string, { movedTo, fingerprint }: StampChange, signal: AbortSignal): Promise<StampedVolume> {
+  async #stamped(volume: string, change: StampChange, signal: AbortSignal): Promise<StampedVolume> {
+    const { movedTo, fingerprint } = change;
     const found = await this.stamps.read(volume, signal);
     const old = found.stamp;
     if (old === undefined) return found;
-    const isUpToDate = old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo;
+    const departure = change.departure ?? (movedTo === '' ? undefined : old.departure);
+    const isUpToDate =
+      old.id !== '' && (movedTo ?? old.movedTo) === old.movedTo && isDeepStrictEqual(departure, old.departure);
     if (isUpToDate) return found;
     const noted = old.movedTo === '' ? fingerprint : old.fingerprint;
     const stamp: Stamp = {
@@ -48,6 +61,7 @@ export class VolumeInspector {
       movedTo: movedTo ?? old.movedTo,
       ...(movedTo && { outdatedMs: old.movedTo === '' ? this.deps.clock.nowMs() : old.outdatedMs }),
       ...(movedTo && noted !== undefined && { fingerprint: noted }),
+      ...(departure && { departure }),
     };
     try {
       await this.stamps.write(volume, stamp, signal);

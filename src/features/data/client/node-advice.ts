@@ -1,6 +1,13 @@
-import { shownNodeName, type DataVolume } from '../../../api/index.js';
+import {
+  CopyCause,
+  DataLoss_Fate,
+  shownNodeName,
+  type DataCopy,
+  type DataLoss,
+  type DataVolume,
+} from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { DATA_LABEL, nodeTrouble } from '../model/index.js';
+import { DATA_LABEL, lossOf, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
 /** What a drain means for the node's volumes, and the commands that let their tasks run again. */
@@ -31,6 +38,18 @@ export function refusedRemovalAdvice({ node, recorded }: NodeVolumes): readonly 
   return [
     `warning: a removal of ${name} would take the files of ${volumes} out of the swarm: first ${first} ${moveCommand(recorded)}`,
   ];
+}
+
+/**
+ * The writes that leave the swarm with a node. If the node is down, a copy that a move may have left there is not
+ * reported, because nothing suggests that it has changed.
+ */
+export function removalLosses(nodeId: string, copies: readonly DataCopy[]): readonly DataLoss[] {
+  const isHarmless = ({ isSeen, departure }: DataCopy): boolean =>
+    !isSeen && (departure?.cause === CopyCause.MOVE || departure?.cause === CopyCause.UNKNOWN);
+  return copies
+    .filter((copy) => copy.nodeId === nodeId && !isHarmless(copy))
+    .flatMap((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'leaves the swarm with that node') ?? []);
 }
 
 /** What the removal of a node has meant for its volumes, and how to get the files back. */

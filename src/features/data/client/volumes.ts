@@ -3,6 +3,8 @@ import {
   msFromTimestamp,
   TaskState,
   type AssignDataRequest,
+  type AssignDataResponse,
+  type DataLoss,
   type DataVolume,
   type ListDataResponse,
   type MoveDataRequest,
@@ -27,6 +29,8 @@ export type MoveEvent = {
   readonly bytes: bigint;
   /** 0 if it is unknown. */
   readonly totalBytes: bigint;
+  /** What the move is about to set aside. */
+  readonly losses?: readonly DataLoss[];
 };
 
 /**
@@ -54,7 +58,7 @@ export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'no ru
  * Moves volumes to a node, and reports each step. Returns the moved volumes, and the services whose tasks now restart.
  */
 export async function moveVolumes(
-  { data, stream }: Connection,
+  { data, stream }: Pick<Connection, 'data' | 'stream'>,
   request: Fields<MoveDataRequest>,
   report: Report<MoveEvent>,
 ): Promise<MoveDataResponse> {
@@ -62,10 +66,10 @@ export async function moveVolumes(
   try {
     for await (const message of data.moveData(request, stream)) {
       if (message.volumes.length > 0) return message;
-      const { step, bytes, totalBytes, canCopyLive } = message;
+      const { step, bytes, totalBytes, canCopyLive, losses } = message;
       if (isFirst && !canCopyLive) await report({ kind: 'step', step: OLDER_LEADER, bytes: 0n, totalBytes: 0n });
       isFirst = false;
-      await report({ kind: 'step', step, bytes, totalBytes });
+      await report({ kind: 'step', step, bytes, totalBytes, ...(losses.length > 0 && { losses }) });
     }
     throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
   } catch (error) {
@@ -93,6 +97,14 @@ export async function assignVolumes(
   request: Fields<AssignDataRequest>,
 ): Promise<readonly string[]> {
   return (await data.assignData(request, stream).catch(explain)).consequences;
+}
+
+/** Says what {@link assignVolumes} would do, and what it would leave behind. */
+export function planAssignment(
+  { data, stream }: Connection,
+  request: Fields<AssignDataRequest>,
+): Promise<AssignDataResponse> {
+  return data.assignData({ ...request, dryRun: true }, stream).catch(explain);
 }
 
 /** Makes the swarm forget on which node the volume is. The volume's files are not deleted. */

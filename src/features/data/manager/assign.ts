@@ -1,44 +1,72 @@
-import { create, DataRecordSchema, type AssignDataRequest, type VolumeSight } from '../../../api/index.js';
+import {
+  CopyCause,
+  CopyStanding,
+  create,
+  DataCopy_Kind,
+  DataLoss_Fate,
+  DataRecordSchema,
+  type AssignDataRequest,
+  type DataLoss,
+  type DataRecord,
+  type VolumeSight,
+} from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
-import { byLastUse, dataRecord, homeName, tasksOfVolume } from '../model/index.js';
-import { withCheckResult } from './checks.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { lossesOfFellows } from '../model/fellow-volumes.js';
+import {
+  byLastUse,
+  checkOf,
+  dataRecord,
+  departure,
+  homeName,
+  lossOf,
+  tasksOfVolume,
+  withCopyLeft,
+  withCurrentDeparted,
+  withOtherFiles,
+  type KnownCopy,
+} from '../model/index.js';
+import { wasRemoved, withCheckResult } from './checks.js';
+import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkAssignment, checkNoStrayTask } from './rules.js';
+import { checkAssignment, checkNoStrayTask, nodeName } from './rules.js';
 import { evict } from './users.js';
 
 /**
  * Implements `swarmctl data assign`: records that the volumes are on a node, and moves their tasks there. No files are
- * copied. Returns a sentence for each volume that says which files the tasks will get.
+ * copied. Returns a sentence for each volume that says which files the tasks will get. A dry run also returns what they
+ * leave behind.
  */
-export async function assign(request: AssignDataRequest, deps: DataDeps, signal: AbortSignal): Promise<string[]> {
+export async function assign(
+  request: AssignDataRequest,
+  deps: DataDeps & { readonly copies: CopyFinder },
+  signal: AbortSignal,
+): Promise<{ consequences: string[]; losses: DataLoss[] }> {
   const { nodeId } = request;
   const volumes = [...new Set(request.volumes)];
   deps.store.view((tx) => checkAssignment(tx, request));
+  const targets = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
   const consequences: string[] = [];
-  for (const volume of volumes)
-    consequences.push(await consequenceOf(new RemoteVolume(volume, nodeId, deps, signal), deps));
-  if (request.dryRun) return consequences;
-  const sights = new Map<string, VolumeSight | undefined>();
-  for (const volume of volumes) {
-    const target = new RemoteVolume(volume, nodeId, deps, signal);
-    sights.set(volume, await target.stampIfAble(request.keepOutdated ? undefined : ''));
+  for (const target of targets) consequences.push(await consequenceOf(target, deps));
+  if (request.dryRun) {
+    const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
+    return { consequences, losses: deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)) };
   }
+  const sights = new Map<string, VolumeSight | undefined>();
+  for (const target of targets)
+    sights.set(target.volume, await target.stampIfAble(request.keepOutdated ? undefined : ''));
   signal.throwIfAborted();
   await deps.store.batch((batch) => {
     const records = batch.update((tx) => {
       checkAssignment(tx, request);
       return volumes.map((volume) => {
-        const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-        const record = recordAfterAssigning(
-          dataRecord(tx, volume) ?? create(DataRecordSchema, { volume }),
-          nodeId,
-          usedNodeIds,
-        );
+        const sight = sights.get(volume);
+        const record = assigned(tx, { volume, nodeId, sight }, deps.clock.nowMs());
         const restoredFrom = request.restoredFrom || record.restoredFrom;
         const accepted = { ...record, isNew: true, restoredFrom };
-        const sight = sights.get(volume);
         return sight === undefined ? accepted : withCheckResult(accepted, sight);
       });
     });
@@ -48,7 +76,65 @@ export async function assign(request: AssignDataRequest, deps: DataDeps, signal:
     writeRecords(batch, records, deps);
   });
   deps.log.info({ volumes, 'node.id': nodeId }, 'assigned volumes');
-  return consequences;
+  return { consequences, losses: [] };
+}
+
+interface Assignment {
+  readonly volume: string;
+  readonly nodeId: string;
+  /** What that node has; undefined if it cannot tell. */
+  readonly sight: VolumeSight | undefined;
+}
+
+/** Returns the record with the new node, and with the copies that are left behind. */
+function assigned(tx: ReadTransaction, { volume, nodeId, sight }: Assignment, nowMs: number): DataRecord {
+  const why = departure(CopyCause.ASSIGN, nowMs);
+  const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
+  let record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
+  // A node that has joined again has a new id, and still has the same copy.
+  const isSameStamp = Boolean(sight?.stamp?.id) && sight?.stamp?.id === checkOf(record)?.stampId;
+  if (record.nodeId === '') {
+    for (const id of new Set(usedNodeIds)) if (id !== nodeId) record = withCopyLeft(record, id, nodeName(tx, id), why);
+  } else if (wasRemoved(record)) {
+    record = withOtherFiles(record, { nodeId, name: volume });
+  } else if (record.nodeId !== nodeId && !isSameStamp) {
+    record = withOtherFiles(withCurrentDeparted(record, why), { nodeId, name: volume });
+  }
+  return recordAfterAssigning(record, nodeId, usedNodeIds);
+}
+
+/** What the tasks have used so far on other nodes. If the swarm does not know that, any copy may have the latest files. */
+function lossesOf(
+  tx: ReadTransaction,
+  volumes: readonly string[],
+  copies: readonly KnownCopy[],
+  nodeId: string,
+): DataLoss[] {
+  const left = [...Map.groupBy(copies, ({ volume }) => volume).values()].flatMap((ofVolume) => {
+    const latest = ofVolume.filter(({ kind, isOutdated }) => kind === DataCopy_Kind.VOLUME && !isOutdated);
+    const current = latest.filter(({ standing }) => standing === CopyStanding.CURRENT);
+    return (current.length > 0 ? current : latest).filter((copy) => copy.nodeId !== nodeId);
+  });
+  const isCurrentThere = (volume: string): boolean =>
+    copies.some((copy) => copy.name === volume && copy.nodeId === nodeId && copy.standing === CopyStanding.CURRENT);
+  const isKnown = (volume: string): boolean => dataRecord(tx, volume)?.isNew === false;
+  const own = left.flatMap((copy) => {
+    const { hostname, isSeen } = copy;
+    const back = tx.get('node', copy.nodeId) === undefined ? 'has joined again' : 'is back';
+    return (
+      lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', {
+        text: isSeen ? 'to return to it' : `to return to it when ${hostname} ${back}`,
+        command: commandLine(argv`swarmctl data assign ${volumes} --node ${hostname}`),
+      }) ?? []
+    );
+  });
+  return [
+    ...own,
+    ...lossesOfFellows(
+      tx,
+      volumes.filter((volume) => isKnown(volume) && !isCurrentThere(volume)),
+    ),
+  ];
 }
 
 /**

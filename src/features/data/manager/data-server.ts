@@ -3,6 +3,7 @@ import {
   Data,
   MoveDataResponseSchema,
   timestampFromMs,
+  type DataLoss,
   type MoveDataRequest,
   type MoveDataResponse,
 } from '../../../api/index.js';
@@ -22,12 +23,13 @@ import { dataResourceName, nodeTrouble, putDataRecord } from '../model/index.js'
 import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
 import { VolumeClaims } from './claims.js';
+import { CopyFinder, forClients, FULL_SEARCH, QUICK_SEARCH } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { planDrain } from './drain-plan.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
-import { Move, type MoveResult } from './move.js';
-import { QUICK_LISTING, OldCopyService, FULL_LISTING } from './old-copies.js';
+import { Move, type MoveReports, type MoveResult } from './move.js';
+import { deleteOldCopy, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { recordAfterForgetting, planMove } from './rules.js';
@@ -48,14 +50,14 @@ export class DataServer implements Component {
   readonly #deps: DataDeps;
   readonly #claims = new VolumeClaims();
   readonly #listing: DataListing;
-  readonly #oldCopies: OldCopyService;
+  readonly #copies: CopyFinder;
   readonly #moves = new Set<LinkedController>();
 
   constructor(deps: DataDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
-    this.replacer = new Replacer(this.#deps, this.#claims);
+    this.#copies = new CopyFinder(this.#deps);
+    this.replacer = new Replacer(this.#deps, this.#claims, this.#copies);
     this.#listing = new DataListing(this.#deps);
-    this.#oldCopies = new OldCopyService(this.#deps, this.#claims);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -64,7 +66,7 @@ export class DataServer implements Component {
         (inner) => new DataKeeper(this.#deps, this.#claims).run(inner),
         (inner) => new Stamper(this.#deps, this.#claims).run(inner),
         (inner) => this.#listing.run(inner),
-        (inner) => this.#oldCopies.run(inner),
+        (inner) => this.#copies.run(inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -74,8 +76,8 @@ export class DataServer implements Component {
   }
 
   /** What the adoption feature needs to hand a stack's volumes back to Compose. */
-  get shared(): { readonly deps: DataDeps; readonly claims: VolumeClaims } {
-    return { deps: this.#deps, claims: this.#claims };
+  get shared(): { readonly deps: DataDeps; readonly claims: VolumeClaims; readonly copies: CopyFinder } {
+    return { deps: this.#deps, claims: this.#claims, copies: this.#copies };
   }
 
   /** The VolumeChecks service, which agents call. */
@@ -84,24 +86,36 @@ export class DataServer implements Component {
   }
 
   service(): BoundService {
-    const { store } = this.#deps;
+    const { store, clock } = this.#deps;
     return bindService(Data, {
       listData: async (request, { signal }) => {
-        const [volumes, oldCopies] = await Promise.all([
+        const [volumes, found] = await Promise.all([
           this.#listing.list(request, signal),
-          request.withOldCopies ? this.#oldCopies.list('', QUICK_LISTING, signal) : undefined,
+          request.withOldCopies ? this.#copies.find({}, QUICK_SEARCH, signal) : undefined,
         ]);
-        return { volumes, oldCopies };
+        if (found === undefined) return { volumes };
+        const copies = Map.groupBy(found.copies.map(forClients), ({ volume }) => volume);
+        return {
+          volumes: volumes.map((volume) => ({ ...volume, copies: copies.get(volume.name) ?? [] })),
+          oldCopies: store.view((tx) => oldCopiesIn(tx, found, '', clock.nowMs())),
+        };
       },
-      listOldCopies: ({ nodeId }, { signal }) => this.#oldCopies.list(nodeId, FULL_LISTING, signal),
+      listCopies: async (request, { signal }) => {
+        const { copies, failures } = await this.#copies.find(request, QUICK_SEARCH, signal);
+        return { copies: copies.map(forClients), failures: [...failures] };
+      },
+      listOldCopies: async ({ nodeId }, { signal }) => {
+        const found = await this.#copies.find({ detailsNodeId: nodeId }, FULL_SEARCH, signal);
+        return store.view((tx) => oldCopiesIn(tx, found, nodeId, clock.nowMs()));
+      },
       pruneData: async (request, { signal }) => {
-        await this.#oldCopies.delete(request, signal);
+        await deleteOldCopy(request, { ...this.#deps, claims: this.#claims }, signal);
         return {};
       },
       moveData: (request, { signal }) => this.#streamMove(request, signal),
       assignData: async (request, { signal }) => {
         using _ = this.#claims.claim(request.volumes);
-        return { consequences: await assign(request, this.#deps, signal) };
+        return await assign(request, { ...this.#deps, copies: this.#copies }, signal);
       },
       planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#claims, signal),
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
@@ -131,11 +145,17 @@ export class DataServer implements Component {
     const wakeUp = new WakeUp();
     const unsent = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes'>>();
     const progressState = { step: '', isOver: false };
-    const moving = this.#move(request, lifetime, (step, bytes = 0n, totalBytes = 0n) => {
+    const unsentLosses: DataLoss[] = [];
+    const reportLosses = (losses: readonly DataLoss[]): void => {
+      unsentLosses.push(...losses);
+      if (losses.length > 0) wakeUp.notify();
+    };
+    const reportProgress: ReportProgress = (step, bytes = 0n, totalBytes = 0n) => {
       unsent.set(step, { bytes, totalBytes });
       if (step !== progressState.step) wakeUp.notify();
       progressState.step = step;
-    });
+    };
+    const moving = this.#move(request, lifetime, { reportProgress, reportLosses });
     const ended = Promise.allSettled([moving]).then(() => {
       progressState.isOver = true;
       wakeUp.notify();
@@ -143,6 +163,10 @@ export class DataServer implements Component {
     try {
       while (!progressState.isOver) {
         await wakeUp.waitUntil(clock, clock.monotonicMs() + PROGRESS_PERIOD_MS, signal);
+        if (unsentLosses.length > 0) {
+          const losses = unsentLosses.splice(0);
+          yield create(MoveDataResponseSchema, { step: progressState.step, losses, canCopyLive: true });
+        }
         const steps = [...unsent];
         unsent.clear();
         for (const [step, progress] of steps) {
@@ -172,7 +196,7 @@ export class DataServer implements Component {
   async #move(
     request: MoveDataRequest,
     lifetime: LinkedController,
-    reportProgress: ReportProgress,
+    reports: MoveReports,
   ): Promise<MoveResult & { readonly copied: readonly string[] }> {
     await this.#deps.beforeMove?.(lifetime.signal);
     await this.#untilConnected(request.nodeId, lifetime.signal);
@@ -186,7 +210,7 @@ export class DataServer implements Component {
       if (records.length === 0) return { copied: [], stoppedAtMs: undefined, asides: [] };
       return {
         copied: volumes,
-        ...(await new Move(request, records, { ...this.#deps, reportProgress }, lifetime).run()),
+        ...(await new Move(request, records, { ...this.#deps, ...reports, copies: this.#copies }, lifetime).run()),
       };
     } finally {
       this.#moves.delete(lifetime);

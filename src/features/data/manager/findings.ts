@@ -36,6 +36,7 @@ import {
   type VolumeUsers,
 } from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
+import { newerCopyFindings } from './copy-findings.js';
 import { leftFinding } from './left-databases.js';
 import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
@@ -76,6 +77,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
       .flatMap((record) => [
         troubleFinding(tx, record, { users, backupOf }, nowMs),
         copyFinding(record, users),
+        ...newerCopyFindings(tx, record, nowMs),
         leftFinding(tx, record, users, nowMs),
         unsettledFinding(tx, record, nowMs),
       ])

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import {
+  CopyStanding,
   create,
   isOnNode,
   VolumeCopySchema,
+  type DataLoss,
   type DataRecord,
   type MoveDataRequest,
   type VolumeCopy,
@@ -19,9 +21,10 @@ import {
   type LinkedController,
 } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
-import { asideName, dataRecord, nodeTrouble } from '../model/index.js';
+import { hasAbility, SINCE_0_14, SINCE_0_15 } from '../../../specs/abilities.js';
+import { asideName, dataRecord, nodeTrouble, replacementLoss } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
+import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { LiveCopy, needsAnotherPass } from './live-copy.js';
 import { canCopyLive, checkReadiness, type CopyPair } from './readiness.js';
@@ -40,6 +43,11 @@ const POLL_PERIOD_MS = 25;
  */
 const JOB_WAIT = { periodMs: 1_000, limitMs: HOUR_MS };
 
+export interface MoveReports {
+  readonly reportProgress: ReportProgress;
+  readonly reportLosses: (losses: readonly DataLoss[]) => void;
+}
+
 export interface MoveResult {
   /** The monotonic time at which the move has stopped the tasks, if any ran. */
   readonly stoppedAtMs: number | undefined;
@@ -57,13 +65,15 @@ export class Move {
   readonly #beganMs: number;
   readonly #volumes: readonly string[];
   readonly #liveCopies = new Map<CopyPair, LiveCopy>();
+  /** The volumes whose copy on the target may be deleted, because another copy contains it. */
+  #contained: readonly string[] = [];
   #stoppedAtMs: number | undefined;
   private readonly signal: AbortSignal;
 
   constructor(
     private readonly request: MoveDataRequest,
     private readonly records: readonly DataRecord[],
-    private readonly deps: DataDeps & { readonly reportProgress: ReportProgress },
+    private readonly deps: DataDeps & MoveReports & { readonly copies: CopyFinder },
     private readonly lifetime: LinkedController,
   ) {
     this.signal = lifetime.signal;
@@ -81,12 +91,13 @@ export class Move {
     const targetName = pairs[0]?.to.nodeName ?? '';
     this.#warnOfDirectories(targetName);
     this.#warnOfDeletion(existing, targetName);
+    if (existing.length > 0) await this.#judgeReplaced(existing);
     const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
     await this.#copy(pairs).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
     this.signal.throwIfAborted();
     const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
-      (record) => recordAfterSwitch(record, this.#id),
+      (record) => recordAfterSwitch(record, this.#id, asideName(record.volume, this.#beganMs), this.deps.clock.nowMs()),
     );
     const asides: string[] = [];
     for (const record of arriving) {
@@ -136,11 +147,28 @@ export class Move {
     );
   }
 
+  /** Finds out what the target holds in the volumes that the move replaces, and warns if that is more than others do. */
+  async #judgeReplaced(volumes: readonly string[]): Promise<void> {
+    const { store, copies: finder, reportLosses } = this.deps;
+    const { nodeId } = this.request;
+    const { copies } = await finder.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, this.signal);
+    const replaced = copies.filter((copy) => copy.nodeId === nodeId && copy.name === copy.volume);
+    this.#contained = replaced.filter(({ standing }) => standing === CopyStanding.CONTAINED).map(({ name }) => name);
+    const node = store.view((tx) => tx.get('node', nodeId));
+    const canKeep = node !== undefined && hasAbility(node, SINCE_0_14);
+    // A node of release 0.14.0 deletes an unchanged copy, whether or not another still contains it.
+    const canKeepUnchanged = node !== undefined && hasAbility(node, SINCE_0_15);
+    const isKept = ({ instance }: (typeof replaced)[number]): boolean =>
+      instance?.details?.otherWrites === 'none' ? canKeepUnchanged : canKeep;
+    reportLosses(replaced.flatMap((copy) => replacementLoss(copy, isKept(copy)) ?? []));
+  }
+
   #copyRequestFor({ from, source, target }: CopyPair): VolumeCopy {
     return create(VolumeCopySchema, {
       moveId: this.#id,
       labels: source.labels,
       replace: target.exists,
+      keepsReplaced: target.exists && !this.#contained.includes(from.volume),
       aside: asideName(from.volume, this.#beganMs),
       stack: this.records.find(({ volume }) => volume === from.volume)?.stack ?? '',
     });

@@ -2,10 +2,10 @@ import { expect, it } from 'vitest';
 
 import { create, PruneDataRequestSchema } from '../../../api/index.js';
 import { NEVER, refusal } from '../../../base/index.js';
-import { oldCopyLabels } from '../model/index.js';
+import { DATA_MOVE_LABEL, oldCopyLabels } from '../model/index.js';
 import { VolumeClaims } from './claims.js';
 import { FakeNodes, type RecordFields } from './nodes.test-helper.js';
-import { OldCopyService } from './old-copies.js';
+import { deleteOldCopy } from './old-copies.js';
 
 const ASIDE = 'pg.swarmkit-old-20270101-000000';
 
@@ -13,20 +13,24 @@ const ASIDE = 'pg.swarmkit-old-20270101-000000';
 async function begin() {
   const nodes = await FakeNodes.start();
   nodes.put('w1', 'pg', { stampId: 'a', movedTo: 'w2' });
-  nodes.put('w2', 'pg', { stampId: 'b' });
+  nodes.put('w2', 'pg', { stampId: 'b', labels: { [DATA_MOVE_LABEL]: 'm' } });
   nodes.put('w2', ASIDE, { labels: oldCopyLabels('files', '') });
-  await nodes.record();
+  await nodes.record({ moveId: 'm' });
   const claims = new VolumeClaims();
-  const service = new OldCopyService(nodes.deps, claims);
-  const prune = (volume: string, nodeId: string) =>
-    service.delete(create(PruneDataRequestSchema, { volume, nodeId }), NEVER);
+  const prune = (volume: string, nodeId: string, acceptedWarning = '') =>
+    deleteOldCopy(
+      create(PruneDataRequestSchema, { volume, nodeId, acceptedWarning }),
+      { ...nodes.deps, claims },
+      NEVER,
+    );
   return { nodes, claims, prune };
 }
 
 it('deletes old copies', async () => {
   const { nodes, prune } = await begin();
   await prune('pg', 'w1');
-  await prune(ASIDE, 'w2');
+  await expect(prune(ASIDE, 'w2')).rejects.toThrow('it has files');
+  await prune(ASIDE, 'w2', 'it has files');
   expect(nodes.volumes).toEqual(['pg on w2']);
 });
 

@@ -1,159 +1,155 @@
+// Which copies `swarmctl data ls` shows as old ones, and which of them `swarmctl data prune` deletes.
 import {
+  CopyCause,
+  CopyStanding,
   create,
+  DataCopy_Kind,
+  DataLoss_Fate,
+  msFromTimestamp,
   nameOf,
   NAMESPACE_LABEL,
   OldCopySchema,
   timestampFromMs,
   VolumeTrouble,
+  type DataCopy,
   type DataRecord,
   type OldCopy,
-  type VolumeUser,
 } from '../../../api/index.js';
+import { argv, commandLine, HOUR_MS, type Argv } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
-  asideTimeMs,
   checkOf,
   dataRecord,
   homeName,
-  isAsideName,
+  isIntactCurrent,
   isMoving,
   judgeDeletion,
+  lossOf,
   moveTarget,
   movingWord,
   nodeTrouble,
   OLD_COPY_LABEL,
-  OLD_COPY_STACK_LABEL,
   servicesOf,
-  type DeletionFacts,
+  type KnownCopy,
 } from '../model/index.js';
-import { nodeName } from './rules.js';
-import { baseName, type VolumeInstance } from './stack-volume-rules.js';
+import { withCompanions } from './rules.js';
 
-/** What a node has found when it looked at the files of a copy. */
-export interface CopyDetails {
-  readonly sizeBytes: bigint | undefined;
-  readonly users: readonly VolumeUser[];
-  readonly otherWrites: DeletionFacts['otherWrites'];
+/** How long `data prune` without names spares a copy that has writes of its own. */
+export const SPARED_MS = 7 * 24 * HOUR_MS;
+
+/** What the rules need to know about the volume of a copy. */
+interface VolumeFacts {
+  readonly record: DataRecord | undefined;
+  readonly hasCurrent: boolean;
+  /** Whether a node has listed a copy of the volume that is not known to be outdated or recreated. */
+  readonly hasLatest: boolean;
 }
 
 /**
- * Whether the volume is an old copy: it holds files that the swarm has set aside, or its tasks now use a copy on
- * another node.
+ * Describes the old copies among the copies of one volume, and says of each whether it may be deleted. An old copy is
+ * one that a node has, that no task uses, and that the swarm has a part in.
  */
-export function isOldCopy(tx: ReadTransaction, volume: VolumeInstance): boolean {
-  const record = dataRecord(tx, volume.name);
-  if (record !== undefined && mayBeCurrentOn(record, volume.nodeId)) return false;
-  if (isSetAside(volume) || volume.movedTo !== '') return true;
-  // A node that can write stamps, the files that identify its volumes, records in them which copies are outdated. So a
-  // volume there whose stamp does not say so is somebody else's. On any other node, a volume counts as outdated if the
-  // record lists that node as an earlier one.
-  const hasStamps = volume.stampId !== undefined;
-  return !hasStamps && record?.earlierNodeIds.includes(volume.nodeId) === true;
+export function oldCopiesAmong(tx: ReadTransaction, copies: readonly KnownCopy[], nowMs: number): readonly OldCopy[] {
+  const record = copies[0] && dataRecord(tx, copies[0].volume);
+  const facts = {
+    record,
+    hasCurrent: copies.some(({ standing }) => standing === CopyStanding.CURRENT),
+    hasLatest: copies.some((copy) => (record ? isIntactCurrent(copy, record) : copy.isSeen && !copy.isOutdated)),
+  };
+  return copies.filter((copy) => isOldCopy(copy, facts)).map((copy) => describe(tx, copy, facts, nowMs));
 }
 
-/**
- * Whether the volume was created to hold files that the swarm has set aside. The other kind of old copy is the outdated
- * volume that a move leaves behind, which keeps its name.
- */
-export function isSetAside({ name, labels }: VolumeInstance): boolean {
-  return OLD_COPY_LABEL in labels || isAsideName(name);
-}
-
-/**
- * Describes an old copy, and says whether it may be deleted.
- * @param all the volumes of the nodes that have answered.
- * @param details undefined until the node has looked at the files.
- */
-export function describeOldCopy(
+/** The command that makes tasks use the copy again. Undefined if there is none. */
+export function returnCommand(
   tx: ReadTransaction,
-  copy: VolumeInstance,
-  all: readonly VolumeInstance[],
-  details: CopyDetails | undefined,
-): OldCopy {
-  const { name, nodeId, labels } = copy;
-  const record = dataRecord(tx, baseName(copy));
-  const asideMs = asideTimeMs(name);
+  { volume, kind, hostname, isUndoTarget }: DataCopy,
+): Argv | undefined {
+  if (isUndoTarget) return argv`swarmctl data restore ${volume} --undo`;
+  if (kind !== DataCopy_Kind.VOLUME || dataRecord(tx, volume) === undefined) return undefined;
+  return argv`swarmctl data assign ${withCompanions(tx, [volume])} --node ${hostname}`;
+}
+
+function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolean {
+  const { standing, isSeen, isOutdated, departure, instance } = copy;
+  if (!isSeen || standing === CopyStanding.CURRENT) return false;
+  if (isOutdated || departure?.cause !== CopyCause.UNKNOWN) return true;
+  // Only its name ties it to the volume. It may be a replica's, or belong to somebody else.
+  if (instance === undefined || instance.hasDriver) return false;
+  return record === undefined ? hasCurrent : instance.labels[NAMESPACE_LABEL] === record.stack;
+}
+
+function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowMs: number): OldCopy {
+  const { name, nodeId, hostname, content, stack, sizeBytes, standing, departure } = copy;
+  const doubt = lastCopyDoubt(tx, copy, facts) ?? ownerDoubt(tx, copy);
+  const command = standing === CopyStanding.OWN_WRITES ? returnCommand(tx, copy) : undefined;
+  const advice = command && { text: 'to return to it', command: commandLine(command) };
+  const loss = lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted', advice);
+  const sparedUntilMs = doubt === undefined && loss !== undefined ? sparedUntil(copy) : undefined;
+  const holds = standing === CopyStanding.OWN_WRITES ? `it has ${content}, and no other copy has` : `it has ${content}`;
   return create(OldCopySchema, {
     name,
     nodeId,
-    hostname: nodeName(tx, nodeId),
-    content: contentOf(tx, copy, record),
-    stack: labels[OLD_COPY_STACK_LABEL] ?? record?.stack ?? labels[NAMESPACE_LABEL] ?? '',
-    sizeBytes: details?.sizeBytes,
-    since: asideMs === undefined ? copy.outdatedAt : timestampFromMs(asideMs),
-    keepReason: keepReasonOf(tx, copy, record, details?.users ?? []) ?? '',
-    warning: lastCopyWarning(tx, copy, record, all) ?? ruleWarning(copy, record, details) ?? '',
+    hostname,
+    content,
+    stack,
+    sizeBytes,
+    standing,
+    cause: departure?.cause ?? CopyCause.UNKNOWN,
+    since: departure?.at,
+    keepReason: keepReasonOf(tx, copy, facts.record) ?? '',
+    warning: doubt ?? (loss === undefined ? '' : holds),
+    loss,
+    ...(sparedUntilMs !== undefined && { sparedUntil: timestampFromMs(sparedUntilMs), isDue: nowMs >= sparedUntilMs }),
   });
 }
 
-function mayBeCurrentOn(record: DataRecord, nodeId: string): boolean {
-  return record.nodeId === nodeId || moveTarget(record) === nodeId;
-}
-
-function contentOf(tx: ReadTransaction, copy: VolumeInstance, record: DataRecord | undefined): string {
-  if (isSetAside(copy)) return copy.labels[OLD_COPY_LABEL] || `earlier files of ${baseName(copy)}`;
-  const home = record === undefined ? copy.movedTo : homeName(record, tx.get('node', record.nodeId));
-  return `outdated, moved to ${home}`;
+/**
+ * Undefined for a copy that is spared for ever, because it is unknown when it got its last writes. A copy on a node
+ * that was down counts from when that node was told, because nobody could have fetched its files before.
+ */
+function sparedUntil({ kind, standing, departure, instance }: KnownCopy): number | undefined {
+  if (departure?.at === undefined || (kind !== DataCopy_Kind.ASIDE && standing === CopyStanding.UNKNOWN))
+    return undefined;
+  return Math.max(msFromTimestamp(departure.at), msFromTimestamp(instance?.outdatedAt ?? departure.at)) + SPARED_MS;
 }
 
 /** Why the copy must not be deleted, even on request; undefined if it may. */
-function keepReasonOf(
-  tx: ReadTransaction,
-  copy: VolumeInstance,
-  record: DataRecord | undefined,
-  users: readonly VolumeUser[],
-): string | undefined {
-  if (copy.hasDriver)
-    return copy.directory === '' ? 'it has a driver or driver options' : `it is the host's folder ${copy.directory}`;
+function keepReasonOf(tx: ReadTransaction, copy: KnownCopy, record: DataRecord | undefined): string | undefined {
+  const { name, nodeId, directory, instance } = copy;
+  if (directory !== '') return `it is the host's folder ${directory}`;
+  if (instance?.hasDriver === true) return 'it has a driver or driver options';
   // If the name has a record, tasks run only on the recorded node, and never on this copy. Without a record, a task of
   // a service that mounts the name may start on the copy.
-  const [service] = dataRecord(tx, copy.name) === undefined ? servicesOf(tx, [copy.name]) : [];
+  const [service] = dataRecord(tx, name) === undefined ? servicesOf(tx, [name]) : [];
   if (service !== undefined) return `service ${nameOf(service)} mounts it`;
-  const user = users.find(({ isTask, isRunning }) => isRunning || !isTask);
+  const user = instance?.details?.users.find(({ isTask, isRunning }) => isRunning || !isTask);
   if (user !== undefined) return `container ${user.name} mounts it`;
   if (record === undefined) return undefined;
   if (isMoving(record) || moveTarget(record) !== '') return `volume ${record.volume} is being ${movingWord(record)}`;
-  if (record.unsettledNodeIds.includes(copy.nodeId)) return 'its node has yet to clean up after a move';
+  if (record.unsettledNodeIds.includes(nodeId)) return 'its node has yet to clean up after a move';
   const isRecordOutdated = checkOf(record)?.trouble === VolumeTrouble.OUTDATED;
   return isRecordOutdated ? `the swarm does not know which node has the current ${record.volume}` : undefined;
 }
 
-/** Warns if the copy may be the last one of its volume, because the current volume cannot be found on its node. */
-function lastCopyWarning(
-  tx: ReadTransaction,
-  copy: VolumeInstance,
-  record: DataRecord | undefined,
-  all: readonly VolumeInstance[],
-): string | undefined {
-  if (record === undefined && isSetAside(copy)) return undefined;
-  const name = baseName(copy);
-  const current = all.filter((one) => one.name === name && one.movedTo === '');
-  if (record === undefined) return current.length > 0 ? undefined : 'it may be the last copy';
+/** Warns if the copy may be the last one of its volume, because the current one cannot be found on its node. */
+function lastCopyDoubt(tx: ReadTransaction, copy: KnownCopy, { record, hasLatest }: VolumeFacts): string | undefined {
+  if (hasLatest || copy.instance?.details?.isEmpty === true) return undefined;
+  if (record === undefined) return copy.kind === DataCopy_Kind.ASIDE ? undefined : 'it may be the last copy';
   const home = tx.get('node', record.nodeId);
-  const isIntact = (checkOf(record)?.trouble ?? VolumeTrouble.NONE) === VolumeTrouble.NONE;
-  if (isIntact && current.some(({ nodeId }) => nodeId === record.nodeId)) return undefined;
   const trouble = nodeTrouble(home);
   const why = trouble === 'down' || trouble === 'removed' ? `is ${trouble}` : 'may not have the current files';
   return `it may be the last copy, because ${homeName(record, home)} ${why}`;
 }
 
-/** The reason why {@link judgeDeletion} would not delete the copy. The user may accept this warning, and delete it. */
-function ruleWarning(
-  copy: VolumeInstance,
-  record: DataRecord | undefined,
-  details: CopyDetails | undefined,
-): string | undefined {
-  const otherWrites = details?.otherWrites ?? 'unknown';
-  const verdict = judgeDeletion({ origin: originOf(copy, record), otherWrites, isRequested: true });
+/** Warns if somebody else may count on the copy. {@link judgeDeletion} words the reasons. */
+function ownerDoubt(tx: ReadTransaction, copy: KnownCopy): string | undefined {
+  const { kind, name, isOutdated, isUndoTarget, departure, instance } = copy;
+  const isAside = kind === DataCopy_Kind.ASIDE;
+  if (isAside && dataRecord(tx, name) !== undefined) return 'a service has mounted it, and may have written to it';
+  const isOfSwarm = isAside
+    ? isUndoTarget || instance?.labels[OLD_COPY_LABEL] !== undefined
+    : isOutdated || departure?.cause === CopyCause.SCALING;
+  const otherWrites = departure?.cause === CopyCause.OTHER_WRITER ? 'some' : 'none';
+  const verdict = judgeDeletion({ origin: isOfSwarm ? 'given' : 'unknown', otherWrites });
   return verdict.action === 'delete' ? undefined : verdict.reason;
-}
-
-/**
- * How the swarm has come by the copy, for {@link judgeDeletion}. An outdated copy counts as `given` and not as `made`,
- * because it keeps its name, under which Compose or a container outside the swarm may use it.
- */
-function originOf(copy: VolumeInstance, record: DataRecord | undefined): DeletionFacts['origin'] {
-  if (!isSetAside(copy)) return 'given';
-  const isRecorded = record?.replaced?.volume === copy.name && record.replaced.nodeId === copy.nodeId;
-  return isRecorded || OLD_COPY_LABEL in copy.labels ? 'made' : 'unknown';
 }

@@ -1,9 +1,8 @@
 import { errorText, reportBug, within } from '../../../base/index.js';
+import { isSetAside, type CopyDetails, type VolumeInstance } from '../model/index.js';
 import type { DataDeps } from './deps.js';
-import { isSetAside, type CopyDetails } from './old-copy-rules.js';
 import { askForOtherWrites } from './other-writes.js';
 import { RemoteVolume } from './remote-volume.js';
-import type { VolumeInstance } from './stack-volume-rules.js';
 import { MEASURE_TIMEOUT_MS, MEASUREMENT_PAUSE_FACTOR, SurveyQueues, waitForAnswers } from './survey-queues.js';
 
 interface Entry {
@@ -39,9 +38,12 @@ export class OldCopySurvey {
     for (const key of this.#entries.keys()) if (!keys.has(key)) this.#entries.delete(key);
   }
 
-  /** Makes the next `refresh` ask about these copies again. */
+  /** Drops the answers about these copies, so that the next `refresh` asks again. */
   expire(copies: readonly VolumeInstance[]): void {
-    for (const entry of copies.flatMap((copy) => this.#entries.get(keyOf(copy)) ?? [])) entry.restsUntilMs = -Infinity;
+    for (const entry of copies.flatMap((copy) => this.#entries.get(keyOf(copy)) ?? [])) {
+      entry.restsUntilMs = -Infinity;
+      entry.details = undefined;
+    }
   }
 
   /** Asks again about the copies whose answers are due, and waits at most `waitMs` for them. */
@@ -85,10 +87,13 @@ export async function askForDetails(
   signal: AbortSignal,
 ): Promise<CopyDetails> {
   const remote = new RemoteVolume(copy.name, copy.nodeId, deps, signal);
-  const { sizeBytes, users } = await remote.ask({ case: 'measure', value: true });
-  return { sizeBytes, users, otherWrites: isSetAside(copy) ? 'unknown' : await askForOtherWrites(remote) };
+  const { sizeBytes, inodes = 0n, users } = await remote.ask({ case: 'measure', value: true });
+  // The one inode of an empty volume is its root.
+  const isEmpty = sizeBytes === 0n && inodes <= 1n;
+  return { sizeBytes, isEmpty, users, otherWrites: isSetAside(copy) ? 'unknown' : await askForOtherWrites(remote) };
 }
 
-function keyOf({ name, nodeId, stampId }: VolumeInstance): string {
-  return [name, nodeId, stampId].join(' ');
+/** The key changes when the copy becomes current or outdated, so that answers from before that are dropped. */
+function keyOf({ name, nodeId, stampId, outdatedAt }: VolumeInstance): string {
+  return [name, nodeId, stampId, outdatedAt?.seconds, outdatedAt?.nanos].join(' ');
 }

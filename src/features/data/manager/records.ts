@@ -1,6 +1,6 @@
-import type { DataRecord } from '../../../api/index.js';
+import { CopyCause, type DataRecord } from '../../../api/index.js';
 import { by, type Batch } from '../../../store/index.js';
-import { moveTarget, putDataRecord } from '../model/index.js';
+import { departure, moveTarget, putDataRecord, withCurrentDeparted, withFormerAt } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { hasLocalVolumes, repin } from './users.js';
 
@@ -48,10 +48,13 @@ export function recordAfterFailedMove(record: DataRecord): DataRecord {
 /**
  * Returns the record for the moment when a move's copy is complete. It names the target as the volume's node, and has
  * `arriving` set until the target confirms that it keeps the copy.
+ * @param aside the volume that gets the files which the target had under the name, if they are kept.
  */
-export function recordAfterSwitch(record: DataRecord, moveId: string): DataRecord {
-  const { movingTo } = record;
-  const moved = recordAfterAssigning(record, movingTo);
+export function recordAfterSwitch(record: DataRecord, moveId: string, aside: string, nowMs: number): DataRecord {
+  const { volume, movingTo } = record;
+  const cleared = withFormerAt(record, { nodeId: movingTo, name: volume }, { nodeId: movingTo, name: aside });
+  const left = withCurrentDeparted({ ...cleared, lineId: record.lineId || moveId }, departure(CopyCause.MOVE, nowMs));
+  const moved = recordAfterAssigning(left, movingTo);
   return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, movingTo] };
 }
 

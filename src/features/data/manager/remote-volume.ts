@@ -4,6 +4,7 @@ import {
   create,
   VolumeReportSchema,
   type DataRecord,
+  type Departure,
   type VolumeAccessSchema,
   type VolumeReport,
   type VolumeSight,
@@ -64,9 +65,10 @@ export class RemoteVolume {
    * Has the node give the volume a stamp, which is a file that identifies it, and returns what the node has.
    * @param movedTo the name of the node that has the current files, which marks this copy as outdated. An empty text
    * removes that mark, and undefined leaves it as it is.
+   * @param departure why the copy is no longer current.
    */
-  async stamp(movedTo?: string): Promise<VolumeSight> {
-    const { sight } = await this.ask({ case: 'stamp', value: movedTo === undefined ? {} : { movedTo } });
+  async stamp(movedTo?: string, departure?: Departure): Promise<VolumeSight> {
+    const { sight } = await this.ask({ case: 'stamp', value: { movedTo, departure } });
     if (sight === undefined) throw refusal(`${this.nodeName} has not said what it has`);
     return sight;
   }
@@ -75,22 +77,28 @@ export class RemoteVolume {
    * Like `stamp`, but returns undefined for a node that runs stock Docker or an older swarmd, and so cannot write
    * stamps.
    */
-  stampIfAble(movedTo?: string): Promise<VolumeSight | undefined> {
-    return this.stamp(movedTo).catch((error: unknown) => {
+  stampIfAble(movedTo?: string, departure?: Departure): Promise<VolumeSight | undefined> {
+    return this.stamp(movedTo, departure).catch((error: unknown) => {
       if (isNodeFailure(error, 'unsupported')) return undefined;
       throw error;
     });
   }
 
-  /** Has the node do one action, and returns its last report. */
-  async ask(action: Action, image = ''): Promise<VolumeReport> {
-    using tunnel = await this.open(action, image);
+  /**
+   * Has the node do one action, and returns its last report.
+   * @param names limits the action `list` to these volumes.
+   */
+  async ask(action: Action, image = '', names: readonly string[] = []): Promise<VolumeReport> {
+    using tunnel = await this.open(action, image, names);
     return await this.result(tunnel);
   }
 
   /** Starts an action on the node, and returns its tunnel. */
-  open(action: Action, image = ''): Promise<Tunnel> {
-    const kind = { case: 'volume', value: { volume: this.volume, action, image } } as const;
+  open(action: Action, image = '', names: readonly string[] = []): Promise<Tunnel> {
+    const kind = {
+      case: 'volume',
+      value: { volume: this.volume, action, image, names: [...names] as string[] },
+    } as const;
     return openTunnel(this.deps.tunnels, { nodeId: this.nodeId, kind }, this.signal).catch((error) => this.fail(error));
   }
 

@@ -4,6 +4,7 @@ import { create, ReplacementSchema } from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
 import { dataRecord } from '../model/index.js';
 import { VolumeClaims } from './claims.js';
+import { CopyFinder } from './copy-finder.js';
 import { FakeNodes } from './nodes.test-helper.js';
 import { Replacer } from './replacer.js';
 
@@ -19,7 +20,7 @@ async function begin() {
   await nodes.record();
   const claims = new VolumeClaims();
   const record = () => nodes.store.view((tx) => dataRecord(tx, 'pg'));
-  return { nodes, claims, record, replacer: new Replacer(nodes.deps, claims) };
+  return { nodes, claims, record, replacer: new Replacer(nodes.deps, claims, new CopyFinder(nodes.deps)) };
 }
 
 const running = (name: string, isTask: boolean) => ({ users: [{ name, isTask, isRunning: true }] });

@@ -1,6 +1,7 @@
 import {
   AssignDataRequestSchema,
   containerOfSpec,
+  CopyCause,
   create,
   DataRecordSchema,
   isOnNode,
@@ -19,6 +20,7 @@ import {
   checkOf,
   dataRecord,
   dataResourceName,
+  departure,
   isMoving,
   lastServer,
   nodeTrouble,
@@ -26,15 +28,20 @@ import {
   servicesOf,
   tasksOfVolume,
   volumeUsers,
+  withCurrentDeparted,
+  withFormerAt,
+  withOtherFiles,
   withUses,
+  type KnownCopy,
 } from '../model/index.js';
 import { assign } from './assign.js';
 import { checkHome, withCheckResult, wasRemoved } from './checks.js';
 import type { VolumeClaims } from './claims.js';
+import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingChangedError, checkNoStrayTask } from './rules.js';
+import { beingChangedError, checkNoStrayTask, nodeName } from './rules.js';
 import { evict, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
@@ -51,6 +58,8 @@ export interface Arrival extends Replacement {
    * mount. With `undo`, they are the files that the last restore has replaced.
    */
   readonly origin: 'files' | 'dump' | 'undo';
+  /** When the backup was taken. Undefined if the volume gets none. */
+  readonly backupMs?: number | undefined;
 }
 
 /** What a node has after its swap. */
@@ -68,7 +77,13 @@ export class Replacer {
   constructor(
     private readonly deps: DataDeps,
     private readonly claims: VolumeClaims,
+    private readonly copies: CopyFinder,
   ) {}
+
+  /** All copies of the volumes, as the nodes have them now. */
+  async copiesOf(volumes: readonly string[], signal: AbortSignal): Promise<readonly KnownCopy[]> {
+    return volumes.length === 0 ? [] : (await this.copies.find({ volumes }, URGENT_SEARCH, signal)).copies;
+  }
 
   on(nodeId: string, volume: string, signal: AbortSignal): RemoteVolume {
     return new RemoteVolume(volume, nodeId, this.deps, signal);
@@ -175,7 +190,7 @@ export class Replacer {
       for (const { volume, nodeId } of replacements) evict(batch, [volume], nodeId, this.deps);
       batch.update((tx) => {
         for (const [arrival, outcome] of outcomes)
-          putDataRecord(tx, this.deps.random, replaced(tx, restoreId, arrival, outcome));
+          putDataRecord(tx, this.deps.random, replaced(tx, restoreId, arrival, outcome, this.deps.clock.nowMs()));
         note(tx, withAside);
       });
       writeRecords(batch, [], this.deps);
@@ -199,7 +214,7 @@ export class Replacer {
   async adopt(volume: string, nodeId: string, restoredFrom: string, signal: AbortSignal): Promise<void> {
     using _ = this.claims.claim([volume]);
     const request = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
-    await assign(request, this.deps, signal);
+    await assign(request, { ...this.deps, copies: this.copies }, signal);
   }
 
   async #swap(id: string, { volume, nodeId, incoming, aside }: Replacement, signal: AbortSignal): Promise<SwapResult> {
@@ -236,16 +251,17 @@ function replaced(
   restoreId: string,
   arrival: Arrival,
   { sight, hasAside }: SwapResult,
+  nowMs: number,
 ): DataRecord {
   const { volume, homeId, nodeId, aside } = arrival;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
-  const hasChangedNode = homeId !== '' && homeId !== nodeId;
+  const hasChangedNode = leavesHome(arrival);
   const old = hasChangedNode
     ? { nodeId: homeId, hostname: record.hostname, volume, stampId: checkOf(record)?.stampId ?? '' }
     : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
   const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
   const next = {
-    ...recordAfterAssigning(record, nodeId, used),
+    ...recordAfterAssigning(withFormerCopies(tx, record, arrival, hasAside, nowMs), nodeId, used),
     restoreId: '',
     isNew: true,
     replaced:
@@ -259,6 +275,34 @@ function replaced(
   // undo from the database server's mount before the last restore.
   const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[arrival.origin];
   return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
+}
+
+/** Whether the current copy stays on another machine than the one that gets the new files. */
+function leavesHome({ homeId, nodeId, isHomeRejoined }: Replacement): boolean {
+  return homeId !== '' && homeId !== nodeId && !isHomeRejoined;
+}
+
+/** Notes which copy becomes the current one, and where the others are after the swap. */
+function withFormerCopies(
+  tx: ReadTransaction,
+  record: DataRecord,
+  arrival: Arrival,
+  hasAside: boolean,
+  nowMs: number,
+): DataRecord {
+  const { volume, nodeId, incoming, aside, origin, backupMs } = arrival;
+  const why = departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs);
+  const asidePlace = { nodeId, name: aside, hostname: nodeName(tx, nodeId) };
+  const arriving = { nodeId, name: incoming || volume };
+  if (leavesHome(arrival)) {
+    const left = withOtherFiles(wasRemoved(record) ? record : withCurrentDeparted(record, why), arriving);
+    return incoming === '' ? left : withFormerAt(left, { nodeId, name: volume }, asidePlace);
+  }
+  // Without incoming files, the tasks continue on what they had, unless that is gone.
+  if (incoming === '' && !wasRemoved(record)) return record;
+  // The files of a volume that was recreated do not descend from any former copy.
+  const replacedFiles = wasRemoved(record) ? withOtherFiles(record, undefined) : record;
+  return withOtherFiles(hasAside ? withCurrentDeparted(replacedFiles, why, asidePlace) : record, arriving);
 }
 
 /** The labels that the engine would give the volume if a task created it. */

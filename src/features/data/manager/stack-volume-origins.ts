@@ -1,15 +1,16 @@
 import { NAMESPACE_LABEL, type DataRecord } from '../../../api/index.js';
 import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import {
+  baseName,
   checkOf,
   DATA_MOVE_LABEL,
   OLD_COPY_LABEL,
   OLD_COPY_STACK_LABEL,
   RESTORE_ASIDE_CONTENT,
   type DeletionFacts,
+  type VolumeInstance,
 } from '../model/index.js';
 import { wasRemoved } from './checks.js';
-import { baseName, type VolumeInstance } from './stack-volume-rules.js';
 
 type Origin = DeletionFacts['origin'];
 
@@ -57,14 +58,6 @@ export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
  */
 function isMadeByMove({ labels }: VolumeInstance): boolean {
   return labels[DATA_MOVE_LABEL]?.endsWith('.undone') === false;
-}
-
-/**
- * Whether this copy is on another node than the record names. The tasks have moved on, so anything may have written to
- * it since.
- */
-export function isLeftBehind(copy: VolumeInstance, record: DataRecord | undefined): boolean {
-  return record?.volume === copy.name && record.nodeId !== copy.nodeId;
 }
 
 /** Whether somebody has removed the recorded volume, and made another of its name. */

@@ -4,8 +4,8 @@ import {
   nameOf,
   NAMESPACE_LABEL,
   stackOf,
+  type DataRecord,
   type Mount,
-  type NodeVolume,
   type Service,
 } from '../../../api/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
@@ -19,13 +19,8 @@ import {
   volumePattern,
   volumeStorage,
   withServiceValues,
+  type VolumeInstance,
 } from '../model/index.js';
-
-/** The suffixes in the names of leftovers, which are the volumes that restores and moves create beside a volume. */
-const LEFTOVER = /\.swarmkit-(old-[\d-]+|restore-\w+|incomplete|replaced)$/;
-
-/** A volume on one node. */
-export type VolumeInstance = NodeVolume & { readonly nodeId: string };
 
 /**
  * A volume, with its instances on the nodes. They include the leftovers that restores and moves have created beside it.
@@ -33,14 +28,6 @@ export type VolumeInstance = NodeVolume & { readonly nodeId: string };
 export interface FoundVolume {
   readonly name: string;
   readonly instances: readonly VolumeInstance[];
-}
-
-/**
- * The volume's name without the suffix that restores and moves give to their extra volumes. For example, it is
- * `shop_pg` for both `shop_pg` and `shop_pg.swarmkit-incomplete`.
- */
-export function baseName({ name }: NodeVolume): string {
-  return name.replace(LEFTOVER, '');
 }
 
 /**
@@ -92,9 +79,17 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
   if (owner !== undefined) return `it belongs to stack ${owner}`;
   const [borrower] = record?.externalIn ?? [];
   if (borrower !== undefined) return `stack ${borrower} has used it as an external volume`;
-  const withDriver = instances.find(({ hasDriver }) => hasDriver);
+  const withDriver = instances.find((one) => one.hasDriver && !isFormerFolder(one, record));
   if (withDriver === undefined) return undefined;
   return DIRECTORY_LABEL in withDriver.labels ? 'it is a folder of the host' : 'it has a driver or driver options';
+}
+
+/** Whether the volume is bound to a host's folder whose data have moved on. Removing it deletes no files. */
+export function isFormerFolder(
+  { hasDriver, directory, nodeId }: VolumeInstance,
+  record: DataRecord | undefined,
+): boolean {
+  return hasDriver && directory !== '' && record?.earlierNodeIds.includes(nodeId) === true;
 }
 
 /**

@@ -1,40 +1,46 @@
 import {
+  CopyStanding,
   create,
+  DataLoss_Fate,
   nameOf,
   stackOf,
   StackVolumeSchema,
+  type DataLoss,
   type DataRecord,
   type RemoveStackDataRequest,
   type Service,
   type StackVolume,
 } from '../../../api/index.js';
-import { errorText, invalid, refusal, within } from '../../../base/index.js';
-import { isNodeFailure } from '../../../rpc/index.js';
-import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
+import { invalid, refusal } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, removeResource, type ReadTransaction } from '../../../store/index.js';
 import {
+  copiesOf,
   dataRecord,
   dataRecords,
   dataResourceName,
   isVolumeName,
   judgeDeletion,
   localVolumesOf,
-  type DeletionFacts,
+  lossOf,
+  type KnownCopy,
+  type VolumeInstance,
 } from '../model/index.js';
+import { askNodes } from './ask-nodes.js';
 import type { DataDeps } from './deps.js';
 import { backupFields } from './listing.js';
-import { askForOtherWrites } from './other-writes.js';
+import { askForDetails } from './old-copy-survey.js';
 import { RemoteVolume } from './remote-volume.js';
 import { recordAfterForgetting, nodeName } from './rules.js';
-import { isLeftBehind, originOf } from './stack-volume-origins.js';
-import { baseName, keepReason, obstacleTo, type FoundVolume, type VolumeInstance } from './stack-volume-rules.js';
-
-const LIST_TIMEOUT_MS = 20_000;
-const NODES_AT_ONCE = 32;
+import { originOf } from './stack-volume-origins.js';
+import { isFormerFolder, keepReason, obstacleTo, type FoundVolume } from './stack-volume-rules.js';
 
 /** A volume on one node, and why it must stay. The reason is empty if the volume may be deleted with the stack. */
-type JudgedCopy = VolumeInstance & { readonly keepReason: string };
+type JudgedCopy = VolumeInstance & {
+  readonly keepReason: string;
+  /** Undefined for the temporary volume of a move or restore. */
+  readonly copy: KnownCopy | undefined;
+};
 
 /**
  * Lists the local volumes of a stack on all nodes, and says which of them may be deleted with the stack. If a volume
@@ -52,6 +58,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
   const recorded = store.view(dataRecords).map(({ volume }) => volume);
   const backupOf = store.view(deps.lastBackups);
   const volumes: StackVolume[] = [];
+  const folderWarnings: string[] = [];
   for (const name of [
     ...new Set([...byName.keys(), ...recorded, ...tasksOnSilentNodes.flatMap(localVolumesOf)]),
   ].sort()) {
@@ -61,7 +68,12 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
     const record = store.view((tx) => dataRecord(tx, name));
     const copies = reason === '' ? await judgeCopies(stack, found, deps, signal) : [];
     const wholeReason = reason || (copies.find((copy) => isHome(copy, record))?.keepReason ?? '');
-    const listed = wholeReason === '' ? copies.filter((copy) => copy.keepReason === '') : found.instances;
+    const deleted = wholeReason === '' ? copies.filter((copy) => copy.keepReason === '') : [];
+    const listed = wholeReason === '' ? deleted : found.instances;
+    for (const { directory, nodeId } of deleted.filter((copy) => copy.directory !== '')) {
+      const node = store.view((tx) => nodeName(tx, nodeId));
+      folderWarnings.push(`the folder ${directory} on ${node} stays, with the files from before ${name} was moved`);
+    }
     const silentIds = [
       ...tasksOnSilentNodes.filter((task) => localVolumesOf(task).includes(name)).map(({ nodeId }) => nodeId),
       ...nodesIn(record).filter((id) => failures.has(id)),
@@ -70,6 +82,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
       volume: { name, ...backupFields(backupOf(name)) },
       nodeIds: [...new Set([...listed.map(({ nodeId }) => nodeId), ...silentIds])],
       keepReason: wholeReason,
+      losses: lossesOf(deleted, backupOf(name)?.succeededMs !== undefined),
       leftovers: [...new Set(listed.flatMap((one) => (one.name === name ? [] : one.name)))].sort(),
     });
     if (whole.nodeIds.length > 0 || record !== undefined) volumes.push(whole);
@@ -78,7 +91,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
   const warnings = [...failures].map(
     ([id, why]) => `volumes on ${store.view((tx) => nodeName(tx, id))} cannot be listed or removed: ${why}`,
   );
-  return { volumes, warnings: warnings.sort() };
+  return { volumes, warnings: [...warnings.sort(), ...folderWarnings] };
 }
 
 /**
@@ -109,7 +122,11 @@ export async function removeStackVolume(
   const deletionRank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
   // An outdated copy stays if the listing has told the user so, even if its node can now tell that it is unchanged.
   const wasListedAsKept = (copy: JudgedCopy): boolean =>
-    isLeftBehind(copy, record) && nodeIds.length > 0 && !nodeIds.includes(copy.nodeId);
+    record !== undefined &&
+    copy.name === volume &&
+    copy !== home &&
+    nodeIds.length > 0 &&
+    !nodeIds.includes(copy.nodeId);
   const deletable = copies.filter((copy) => copy.keepReason === '' && !wasListedAsKept(copy));
   for (const { name, nodeId } of deletable.toSorted((a, b) => deletionRank(a) - deletionRank(b))) {
     store.view(check);
@@ -125,23 +142,45 @@ export async function removeStackVolume(
 }
 
 /** Applies {@link judgeDeletion} to what each node has of the volume and of its leftovers. */
-async function judgeCopies(stack: string, found: FoundVolume, deps: DataDeps, signal: AbortSignal) {
+async function judgeCopies(
+  stack: string,
+  found: FoundVolume,
+  deps: DataDeps,
+  signal: AbortSignal,
+): Promise<readonly JudgedCopy[]> {
   const { store, adopted } = deps;
+  const answeredNodeIds = new Set(found.instances.map(({ nodeId }) => nodeId));
+  const list = (instances: readonly VolumeInstance[]) =>
+    store.view((tx) => copiesOf(tx, found.name, { instances, answeredNodeIds }));
+  const current = new Set(list(found.instances).flatMap((copy) => (copy.departure ? [] : [copy.instance])));
+  const instances: VolumeInstance[] = [];
+  for (const one of found.instances)
+    instances.push(current.has(one) ? one : { ...one, details: await askForDetails(one, deps, signal) });
+  const copies = new Map(list(instances).map((copy) => [copy.instance, copy]));
   const record = store.view((tx) => dataRecord(tx, found.name));
-  const withCheckResult: JudgedCopy[] = [];
-  for (const copy of found.instances) {
-    const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, copy));
-    const origin = originOf(copy, { stack, record, projectNodeId });
-    // Writes by others do not protect the copy that the tasks use: its files are the stack's data, whoever wrote them.
-    let otherWrites: DeletionFacts['otherWrites'] = copy.name === found.name ? 'none' : 'unknown';
-    if (origin !== 'unknown' && isLeftBehind(copy, record))
-      otherWrites = await askForOtherWrites(new RemoteVolume(copy.name, copy.nodeId, deps, signal));
+  return instances.map((instance) => {
+    const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, instance));
+    const origin = originOf(instance, { stack, record, projectNodeId });
+    // Writes by others protect only a copy that the tasks have left. The files of any other are the stack's data.
+    const isExposed = record !== undefined && !isHome(instance, record) && !isFormerFolder(instance, record);
+    const isLeftover = instance.name !== found.name;
+    const otherWrites = isExposed || isLeftover ? (instance.details?.otherWrites ?? 'unknown') : 'none';
     const verdict = judgeDeletion({ origin, otherWrites, isRequested: true });
-    const isLent = verdict.action === 'refuse' && isHome(copy, record);
-    if (verdict.action === 'delete') withCheckResult.push({ ...copy, keepReason: '' });
-    else withCheckResult.push({ ...copy, keepReason: isLent ? 'the stack did not create it' : verdict.reason });
-  }
-  return withCheckResult;
+    const judged = { ...instance, copy: copies.get(instance) };
+    if (verdict.action === 'delete') return { ...judged, keepReason: '' };
+    const isLent = verdict.action === 'refuse' && isHome(instance, record);
+    return { ...judged, keepReason: isLent ? 'the stack did not create it' : verdict.reason };
+  });
+}
+
+/** What is lost with these copies. The files of a host's folder stay. */
+function lossesOf(deleted: readonly JudgedCopy[], hasBackup: boolean): DataLoss[] {
+  const lost = deleted.flatMap(({ copy }) => (copy?.directory === '' ? copy : []));
+  return lost.flatMap((copy) => {
+    const isUnsaved = !hasBackup && copy.standing === CopyStanding.CURRENT;
+    const outcome = isUnsaved ? 'will be lost for good, because there is no known backup' : 'will be deleted';
+    return lossOf(copy, DataLoss_Fate.DELETED, outcome) ?? [];
+  });
 }
 
 /**
@@ -153,37 +192,6 @@ function isHome({ name, nodeId }: VolumeInstance, record: DataRecord | undefined
 
 function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume {
   return create(StackVolumeSchema, { volume: { name }, nodeIds: [nodeId], keepReason: reason });
-}
-
-/**
- * Asks nodes for their volumes. Returns the volumes by {@link baseName}, and the failures by node id. A node that was
- * removed, or that runs tasks as processes instead of containers, has no volumes.
- */
-export async function askNodes(
-  nodeIds: readonly string[],
-  deps: Pick<DataDeps, 'store' | 'clock' | 'tunnels'>,
-  signal: AbortSignal,
-) {
-  const failures = new Map<string, string>();
-  const ask = async (nodeId: string): Promise<readonly VolumeInstance[]> => {
-    const node = deps.store.view((tx) => tx.get('node', nodeId));
-    if (node === undefined) return [];
-    try {
-      const { volumes } = await within(deps.clock, LIST_TIMEOUT_MS, signal, (limited) =>
-        new RemoteVolume('all', nodeId, deps, limited).ask({ case: 'list', value: true }),
-      );
-      return volumes.map((volume) => ({ ...volume, nodeId }));
-    } catch (error) {
-      signal.throwIfAborted();
-      const runsProcesses = hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
-      if (!(runsProcesses && isNodeFailure(error, 'unsupported'))) failures.set(nodeId, errorText(error));
-      return [];
-    }
-  };
-  const lists: (readonly VolumeInstance[])[] = [];
-  for (let at = 0; at < nodeIds.length; at += NODES_AT_ONCE)
-    lists.push(...(await Promise.all(nodeIds.slice(at, at + NODES_AT_ONCE).map(ask))));
-  return { byName: Map.groupBy(lists.flat(), baseName), failures };
 }
 
 /** The ids of the record's node and of its earlier nodes. */

@@ -1,16 +1,21 @@
-import { NodeStatus_State, type DataRecord } from '../../../api/index.js';
-import { MINUTE_MS, runTogether, type Component } from '../../../base/index.js';
-import { runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
+import { CopyCause, NodeStatus_State, type DataRecord, type FormerCopy, type Node } from '../../../api/index.js';
+import { MINUTE_MS, refusal, runTogether, type Component } from '../../../base/index.js';
+import { by, runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import {
   checkOf,
   DATA_KIND,
   dataRecord,
   dataRecordIn,
   dataRecords,
+  departureOn,
+  formerCopiesOf,
   homeName,
   isMoving,
+  nodeTrouble,
   putDataRecord,
+  recordAfterRejoining,
 } from '../model/index.js';
+import { askNodes } from './ask-nodes.js';
 import { checkHome } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps } from './deps.js';
@@ -28,7 +33,8 @@ const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 10 * MINUTE_MS, perLaneMax: 4
  *
  * A new record so learns the stamp of its volume at once. If it waited for the next task, the volume might be removed
  * and recreated unnoticed before that. The earlier nodes of a moved volume mark their copies as outdated, and so
- * remember the move even if the swarm is restored from an older backup.
+ * remember the move even if the swarm is restored from an older backup. A node that has joined again under a new id is
+ * asked for the copies that it had under its old one.
  */
 export class Stamper implements Component {
   constructor(
@@ -54,7 +60,7 @@ export class Stamper implements Component {
       for (const id of nodeIds) queue.plan(id, record.volume);
     };
     for (const record of dataRecords(tx)) plan(record);
-    const changedIds = new Set<string>();
+    const changedIds = new Set(tx.find('node', by.all()).map(({ id }) => id));
     return {
       tables: ['resource', 'node'],
       filter: concerns,
@@ -65,7 +71,11 @@ export class Stamper implements Component {
       act: async () => {
         const records = changedIds.size === 0 ? [] : this.deps.store.view(dataRecords);
         for (const record of records) {
-          const nodeIds = nodesToReconcile(record).filter((id) => changedIds.has(id));
+          const nodeIds = [...changedIds].filter(
+            (id) =>
+              nodesToReconcile(record).includes(id) ||
+              this.deps.store.view((now) => copiesLeftOn(now, record, id)).length > 0,
+          );
           plan(record, nodeIds);
         }
         changedIds.clear();
@@ -76,6 +86,7 @@ export class Stamper implements Component {
 
   async #reconcile(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
     const { store, random } = this.deps;
+    await this.#findRejoined(nodeId, volume, signal);
     const [record, node] = store.view((tx) => [dataRecord(tx, volume), tx.get('node', nodeId)] as const);
     if (record === undefined || !nodesToReconcile(record).includes(nodeId)) return;
     if (node?.status?.state !== NodeStatus_State.READY) return;
@@ -84,13 +95,43 @@ export class Stamper implements Component {
       return;
     }
     const home = store.view((tx) => homeName(record, tx.get('node', record.nodeId)));
-    await new RemoteVolume(volume, nodeId, this.deps, signal).stamp(home);
+    const departure = departureOn(record, nodeId);
+    // Scaling up may use the copy of a removed replica again, so that copy is not marked as outdated.
+    const movedTo = departure?.cause === CopyCause.SCALING ? undefined : home;
+    await new RemoteVolume(volume, nodeId, this.deps, signal).stamp(movedTo, departure);
     await store.update((tx) => {
       const current = dataRecord(tx, volume);
       if (current?.nodeId !== record.nodeId || !nodesToReconcile(current).includes(nodeId)) return;
       putDataRecord(tx, random, { ...current, untoldNodeIds: current.untoldNodeIds.filter((id) => id !== nodeId) });
     });
   }
+
+  async #findRejoined(nodeId: string, volume: string, signal: AbortSignal): Promise<void> {
+    const { store, random } = this.deps;
+    const leftThere = (tx: ReadTransaction) => copiesLeftOn(tx, dataRecord(tx, volume), nodeId);
+    if (store.view(leftThere).length === 0) return;
+    const { byName, failures } = await askNodes([nodeId], this.deps, signal);
+    const failure = failures.get(nodeId);
+    if (failure !== undefined) throw refusal(failure);
+    await store.update((tx) => {
+      for (const former of leftThere(tx)) {
+        const record = dataRecord(tx, volume);
+        const next = record && recordAfterRejoining(record, former, byName.get(volume) ?? []);
+        if (next !== undefined && next !== record) putDataRecord(tx, random, next);
+      }
+    });
+  }
+}
+
+/** The former copies on lost nodes that had the same host name as this ready node. */
+function copiesLeftOn(tx: ReadTransaction, record: DataRecord | undefined, nodeId: string): readonly FormerCopy[] {
+  const isLost = (other: Node | undefined): boolean => other === undefined || nodeTrouble(other) === 'down';
+  const node = tx.get('node', nodeId);
+  if (record === undefined || node?.status?.state !== NodeStatus_State.READY) return [];
+  return formerCopiesOf(record).filter(
+    (former) =>
+      !former.isDeleted && former.hostname === node.description?.hostname && isLost(tx.get('node', former.nodeId)),
+  );
 }
 
 /**

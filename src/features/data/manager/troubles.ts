@@ -4,6 +4,7 @@ import { hasMajority, membersWith, objectsIn } from '../../../specs/member-healt
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
+  copiesOf,
   dataOfTask,
   homeName,
   nodeTrouble,
@@ -12,8 +13,9 @@ import {
   type VolumeUsers,
 } from '../model/index.js';
 import { fellowVolumes, isKnownToRefill, NOT_AS_PRIMARY } from '../model/fellow-volumes.js';
+import { departedMs } from '../model/found-copies.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
-import { nodeName, withCompanions } from './rules.js';
+import { withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
 
@@ -125,14 +127,12 @@ function restoreAdvice(volume: string): Remedy {
   return remedy('to restore its backup:', argv`swarmctl data restore ${volume}`);
 }
 
-function olderCopyAdvice(
-  tx: ReadTransaction,
-  { volume, earlierNodeIds }: DataRecord,
-  home: string,
-): Remedy | undefined {
-  const earlier = earlierNodeIds.find((id) => nodeTrouble(tx.get('node', id)) === undefined);
-  if (earlier === undefined || nodeName(tx, earlier) === home) return undefined;
-  const name = nodeName(tx, earlier);
+function olderCopyAdvice(tx: ReadTransaction, { volume }: DataRecord, home: string): Remedy | undefined {
+  const [newest] = copiesOf(tx, volume)
+    .filter(({ name, isOutdated, nodeId }) => name === volume && isOutdated && !nodeTrouble(tx.get('node', nodeId)))
+    .toSorted((a, b) => (departedMs(b) ?? 0) - (departedMs(a) ?? 0));
+  if (newest === undefined || newest.hostname === home) return undefined;
+  const name = newest.hostname;
   return remedy(`if ${name} still has its older copy, to go back to that:`, assignCommand(tx, volume, name));
 }
 

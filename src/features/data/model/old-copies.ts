@@ -1,4 +1,11 @@
-import { timestampFromMs, type NodeVolume } from '../../../api/index.js';
+import {
+  msFromTimestamp,
+  timestampFromMs,
+  type CopyCause,
+  type Departure,
+  type NodeVolume,
+} from '../../../api/index.js';
+import { departure } from './former-copies.js';
 import { OLD_COPY_LABEL, OLD_COPY_STACK_LABEL } from './labels.js';
 
 export { OLD_COPY_LABEL };
@@ -8,6 +15,24 @@ interface Stamp {
   readonly id: string;
   readonly movedTo: string;
   readonly outdatedMs?: number | undefined;
+  readonly departure?: StampedDeparture | undefined;
+}
+
+/** A `Departure` as a stamp keeps it. */
+interface StampedDeparture {
+  readonly cause: CopyCause;
+  readonly atMs?: number | undefined;
+  readonly backupMs?: number | undefined;
+  readonly isDiscontinued: boolean;
+}
+
+export function stampedDeparture({ cause, at, backupAt, isDiscontinued }: Departure): StampedDeparture {
+  return {
+    cause,
+    isDiscontinued,
+    ...(at && { atMs: msFromTimestamp(at) }),
+    ...(backupAt && { backupMs: msFromTimestamp(backupAt) }),
+  };
 }
 
 /**
@@ -23,8 +48,15 @@ export function oldCopyLabels(content: string, stack: string): Record<string, st
  * The fields of a listed volume that come from its stamp, which is the file that identifies it on its node. The leader
  * recognizes outdated copies by these fields.
  */
-export function stampFields(stamp: Stamp | undefined): Pick<NodeVolume, 'stampId' | 'movedTo' | 'outdatedAt'> {
+export function stampFields(
+  stamp: Stamp | undefined,
+): Pick<NodeVolume, 'stampId' | 'movedTo' | 'outdatedAt' | 'departure'> {
   if (stamp === undefined) return { movedTo: '' };
-  const { id, movedTo, outdatedMs } = stamp;
-  return { stampId: id, movedTo, ...(outdatedMs !== undefined && { outdatedAt: timestampFromMs(outdatedMs) }) };
+  const { id, movedTo, outdatedMs, departure: why } = stamp;
+  return {
+    stampId: id,
+    movedTo,
+    ...(outdatedMs !== undefined && { outdatedAt: timestampFromMs(outdatedMs) }),
+    ...(why && { departure: { ...departure(why.cause, why.atMs, why.backupMs), isDiscontinued: why.isDiscontinued } }),
+  };
 }

@@ -18,6 +18,7 @@ import { networkModeOf, parseNetworkMode } from '../../../specs/groups.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { NETWORK_MODE_LABEL } from '../../../specs/labels.js';
 import { isTimeZoneFile } from '../../../specs/time-zone-files.js';
+import { baseName, isAsideName } from '../../data/model/index.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../../hooks/model/index.js';
 import {
   ADDRESS_LABEL,
@@ -105,6 +106,9 @@ export function mountSourceProblem({ type, source }: Mount, scope: Scope): Probl
   if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
   if (type !== Mount_Type.VOLUME) return undefined;
   if (isAnonymousName(source) && scope.facts.stackOfVolume(source) === scope.stack) return undefined;
+  // The swarm also names what it sets aside after containers, and a container of any project may have any name.
+  const isOthersAside = isAsideName(source) && scope.facts.stackOfVolume(baseName({ name: source })) !== scope.stack;
+  if (isOthersAside) return notGranted(scope.user, 'volumes', source);
   const parts = partsAroundTemplates(source, scope);
   const isPlain = parts.every((part) => /^[\w.-]*$/.test(part));
   if (isPlain && isOwnName(scope, parts[0] ?? '', parts.length > 1)) return undefined;

@@ -66,7 +66,7 @@ export function guardedServices(
     entry(Images, (all) => guardedImages(all, guard)),
     entry(Inventory, (all) => guardedInventory(all, guard)),
     entry(Variables, (all) => guardedVariables(all, guard)),
-    entry(Data, ({ listData }) => ({ listData })),
+    entry(Data, ({ listData, listCopies }) => ({ listData, listCopies })),
     entry(SwarmBackups, ({ hasRepository }) => ({ hasRepository })),
     entry(Usage, ({ readUsage, readUsageHistory }) => ({ readUsage, readUsageHistory })),
     entry(History, ({ readChart, readTimeline }) => ({

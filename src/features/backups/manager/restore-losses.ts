@@ -1,0 +1,84 @@
+import {
+  CopyCause,
+  CopyStanding,
+  DataLoss_Fate,
+  RestoreMode,
+  type DataCopy,
+  type DataLoss,
+  type RestoredVolume,
+} from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
+import { contentOfCause, departure, lossOf } from '../../data/model/index.js';
+import { placeOf } from './restore-records.js';
+
+/** When the snapshot that the volume gets was taken. Undefined if it gets none. */
+export function backupMsOf({ snapshot }: RestoredVolume): number | undefined {
+  const ms = Date.parse(snapshot?.time ?? '');
+  return Number.isNaN(ms) ? undefined : ms;
+}
+
+/** Notes whether the volume's new node is its earlier one, which has joined again under a new id. */
+export function withRejoinedHome(restored: RestoredVolume, copies: readonly DataCopy[]): RestoredVolume {
+  const place = placeOf(restored);
+  const { volume, homeId, nodeId } = place;
+  const current = currentCopies(volume, copies);
+  const isHomeRejoined =
+    homeId !== '' && current.some((copy) => copy.nodeId === nodeId) && current.every((copy) => copy.nodeId !== homeId);
+  return { ...restored, place: { ...place, isHomeRejoined } };
+}
+
+/** What a restore or its undoing takes away from the tasks, and what else it sets aside on the volumes' new nodes. */
+export function lossesOfRestore(
+  mode: RestoreMode,
+  volumes: readonly RestoredVolume[],
+  copies: readonly DataCopy[],
+): DataLoss[] {
+  const losses = volumes
+    .flatMap((restored) => {
+      const { volume, nodeId, incoming, aside } = placeOf(restored);
+      const inTheWay = copies.filter(
+        (copy) => incoming !== '' && copy.name === volume && copy.nodeId === nodeId && copy.departure !== undefined,
+      );
+      return [
+        ...currentCopies(volume, copies).map((copy) => lossOfCurrent(mode, restored, copy, volumes)),
+        ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`)),
+      ];
+    })
+    .filter((loss) => loss !== undefined);
+  // The command that returns to the current copies comes last.
+  return losses.toSorted((a, b) => Number(a.remedy !== '') - Number(b.remedy !== ''));
+}
+
+function lossOfCurrent(mode: RestoreMode, restored: RestoredVolume, copy: DataCopy, all: readonly RestoredVolume[]) {
+  const { nodeId, incoming, aside, isHomeRejoined } = placeOf(restored);
+  const isInPlace = copy.nodeId === nodeId;
+  if (isInPlace && incoming === '') return undefined;
+  const backupMs = backupMsOf(restored);
+  const isUndo = mode === RestoreMode.UNDO;
+  const why = departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs);
+  const told = isUndo || backupMs !== undefined ? { ...copy, content: contentOfCause(why) } : copy;
+  // One command for all volumes, because each undo of a volume would undo the last one for its companions.
+  const names = all.filter(keepsEarlierFiles).map((one) => placeOf(one).volume);
+  const advice = {
+    text: copy.isSeen ? 'to return to it afterwards' : `to return to it when ${copy.hostname} is back`,
+    command: commandLine(argv`swarmctl data restore ${names} --undo`),
+  };
+  if (!isInPlace) return lossOf(told, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', advice);
+  const outcome = `will be set aside as ${aside}`;
+  if (!isHomeRejoined) return lossOf(told, DataLoss_Fate.SET_ASIDE, outcome, advice);
+  const rejoined = all.map(placeOf).flatMap((place) => (place.isHomeRejoined ? place.volume : []));
+  const assign = commandLine(argv`swarmctl data assign ${rejoined} --node ${copy.hostname}`);
+  const needless = `. ${copy.hostname} has joined again with this volume, so instead of a restore you can run ${assign}`;
+  return lossOf(told, DataLoss_Fate.SET_ASIDE, outcome + needless, advice);
+}
+
+/** Whether `--undo` will have something to return to. */
+function keepsEarlierFiles(restored: RestoredVolume): boolean {
+  const { homeId, nodeId, incoming, isHomeRejoined } = placeOf(restored);
+  const leavesHome = homeId !== '' && homeId !== nodeId && !isHomeRejoined;
+  return leavesHome || (restored.hasFiles && incoming !== '');
+}
+
+function currentCopies(volume: string, copies: readonly DataCopy[]): readonly DataCopy[] {
+  return copies.filter(({ name, standing }) => name === volume && standing === CopyStanding.CURRENT);
+}

@@ -1,0 +1,19 @@
+import type { ListCopiesResponse } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
+
+/**
+ * Lists the copies of volumes on all nodes, and what each holds. `ListCopiesRequest` explains the query. Undefined if
+ * the leader runs stock Docker or a release before 0.15.0, or if the user's role may not ask.
+ */
+export async function listCopies(
+  { data, call }: Pick<Connection, 'data' | 'call'>,
+  { volumes = [], directories = [] }: Partial<Record<'volumes' | 'directories', readonly string[]>>,
+): Promise<ListCopiesResponse | undefined> {
+  try {
+    return await data.listCopies({ volumes: [...volumes], directories: [...directories] }, call);
+  } catch (error) {
+    if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return undefined;
+    throw error;
+  }
+}

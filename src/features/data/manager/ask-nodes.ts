@@ -1,0 +1,55 @@
+import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
+import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
+import { baseName, type VolumeInstance } from '../model/index.js';
+import type { DataDeps } from './deps.js';
+import { RemoteVolume } from './remote-volume.js';
+
+const LIST_TIMEOUT_MS = 20_000;
+const NODES_AT_ONCE = 32;
+
+interface AskOptions {
+  readonly timeoutMs?: number;
+  /** Only these volumes are needed. An older node lists the others too. */
+  readonly names?: readonly string[] | undefined;
+}
+
+/**
+ * Asks nodes for their volumes. Returns the volumes by {@link baseName}, and the failures by node id. A node that was
+ * removed, or that runs tasks as processes instead of containers, has no volumes.
+ */
+export async function askNodes(
+  nodeIds: readonly string[],
+  deps: Pick<DataDeps, 'store' | 'clock' | 'tunnels'>,
+  signal: AbortSignal,
+  { timeoutMs = LIST_TIMEOUT_MS, names }: AskOptions = {},
+) {
+  const failures = new Map<string, string>();
+  const answeredNodeIds = new Set<string>();
+  const ask = async (nodeId: string): Promise<readonly VolumeInstance[]> => {
+    const node = deps.store.view((tx) => tx.get('node', nodeId));
+    if (node === undefined) return [];
+    try {
+      const { volumes } = await within(deps.clock, timeoutMs, signal, (limited) =>
+        new RemoteVolume('all', nodeId, deps, limited).ask({ case: 'list', value: true }, '', names),
+      );
+      answeredNodeIds.add(nodeId);
+      return volumes.map((volume) => ({ ...volume, nodeId }));
+    } catch (error) {
+      signal.throwIfAborted();
+      const runsProcesses = hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
+      if (runsProcesses && isNodeFailure(error, 'unsupported')) answeredNodeIds.add(nodeId);
+      else failures.set(nodeId, isSwarmError(error, Code.DEADLINE_EXCEEDED) ? 'it has not answered' : errorText(error));
+      return [];
+    }
+  };
+  // Each lane asks one node after the other, so that a node which hangs holds up few others.
+  const lists = new Map<string, readonly VolumeInstance[]>();
+  const waiting = nodeIds.values();
+  const lane = async (): Promise<void> => {
+    for (const nodeId of waiting) lists.set(nodeId, await ask(nodeId));
+  };
+  await Promise.all(nodeIds.slice(0, NODES_AT_ONCE).map(lane));
+  const instances = nodeIds.flatMap((nodeId) => lists.get(nodeId) ?? []);
+  return { byName: Map.groupBy(instances, baseName), failures, answeredNodeIds };
+}

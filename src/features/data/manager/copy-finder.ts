@@ -1,0 +1,135 @@
+import { clone } from '@bufbuild/protobuf';
+
+import {
+  CopyStanding,
+  DataCopySchema,
+  type DataCopy,
+  type ListCopiesRequest,
+  type ListCopiesResponse_Failure,
+} from '../../../api/index.js';
+import { compareTexts, MINUTE_MS } from '../../../base/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import {
+  baseName,
+  copiesOf,
+  dataRecords,
+  isAsideName,
+  isPerSlot,
+  isSetAside,
+  slotOfVolume,
+  volumeUsers,
+  type KnownCopy,
+  type VolumeInstance,
+} from '../model/index.js';
+import { askNodes } from './ask-nodes.js';
+import type { DataDeps } from './deps.js';
+import { OldCopySurvey } from './old-copy-survey.js';
+import { nodeName } from './rules.js';
+
+/** How long a search waits for a node's volumes, and then for its look at their files. */
+export interface Patience {
+  readonly listMs: number;
+  readonly detailsMs: number;
+  /** Whether it may reuse recent answers about a copy's size, its containers, and changes to its files. */
+  readonly reusesDetails: boolean;
+}
+
+/**
+ * For `data ls` and plans, which must stay quick, above all while a node is failing. An answer that arrives too late is
+ * kept for the next search.
+ */
+export const QUICK_SEARCH: Patience = { listMs: 3_000, detailsMs: 2_000, reusesDetails: true };
+
+/** Before a command that deletes or replaces a copy. It takes long, because the nodes have to look at every file. */
+export const FULL_SEARCH: Patience = { listMs: 30_000, detailsMs: 30 * MINUTE_MS, reusesDetails: false };
+
+/** Before a restore or an assignment. These delete nothing, and a service may be down until they are done. */
+export const URGENT_SEARCH: Patience = { listMs: 10_000, detailsMs: 5_000, reusesDetails: false };
+
+export interface CopyQuery
+  extends Partial<Readonly<Record<keyof Omit<ListCopiesRequest, `$${string}`>, readonly string[]>>> {
+  /** Only this node looks at the files of its copies. Empty: all do. */
+  readonly detailsNodeId?: string;
+}
+
+export interface FoundCopies {
+  readonly copies: readonly KnownCopy[];
+  readonly failures: readonly Omit<ListCopiesResponse_Failure, '$typeName'>[];
+}
+
+/** Asks the nodes what {@link copiesOf} needs to know. The store has no complete list of copies. */
+export class CopyFinder {
+  readonly #survey: OldCopySurvey;
+
+  constructor(private readonly deps: DataDeps) {
+    this.#survey = new OldCopySurvey(deps);
+  }
+
+  run(signal: AbortSignal): Promise<void> {
+    return this.#survey.run(signal);
+  }
+
+  async find(query: CopyQuery, patience: Patience, signal: AbortSignal): Promise<FoundCopies> {
+    const { store } = this.deps;
+    const { detailsNodeId = '' } = query;
+    const nodeIds = store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
+    const { byName, failures, answeredNodeIds } = await askNodes(nodeIds, this.deps, signal, {
+      timeoutMs: patience.listMs,
+    });
+    const volumes = store.view((tx) => volumesFor(tx, query, byName));
+    const list = (tx: ReadTransaction): readonly KnownCopy[] =>
+      volumes.flatMap((volume) => {
+        const instances = instancesOf(volume, byName).map((one) => ({ ...one, details: this.#survey.detailsOf(one) }));
+        return copiesOf(tx, volume, { instances, answeredNodeIds });
+      });
+    this.#survey.keepOnly([...byName.values()].flat());
+    const unused = store
+      .view(list)
+      .filter(({ standing, nodeId }) => standing !== CopyStanding.CURRENT && ['', nodeId].includes(detailsNodeId))
+      .flatMap(({ instance }) => instance ?? []);
+    if (!patience.reusesDetails) this.#survey.expire(unused);
+    await this.#survey.refresh(unused, patience.detailsMs, signal);
+    return store.view((tx) => ({
+      copies: list(tx),
+      failures: [...failures]
+        .map(([nodeId, reason]) => ({ nodeId, hostname: nodeName(tx, nodeId), reason }))
+        .sort((a, b) => compareTexts(a.nodeId, b.nodeId)),
+    }));
+  }
+}
+
+/** The copy without what only the leader needs. */
+export function forClients(copy: KnownCopy): DataCopy {
+  return clone(DataCopySchema, copy);
+}
+
+type ByName = ReadonlyMap<string, readonly VolumeInstance[]>;
+
+/** A service may mount a volume that was set aside. That is then a volume in its own right too. */
+function instancesOf(volume: string, byName: ByName): readonly VolumeInstance[] {
+  const own = isAsideName(volume) ? byName.get(baseName({ name: volume }))?.filter(({ name }) => name === volume) : [];
+  return [...(own ?? []), ...(byName.get(volume) ?? [])];
+}
+
+/** The names of the volumes that the query asks for, sorted. */
+function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: CopyQuery, byName: ByName): string[] {
+  const recorded = new Set(dataRecords(tx).flatMap(({ volume }) => (isAsideName(volume) ? [] : volume)));
+  const users = volumeUsers(tx);
+  const isOfSwarm = (name: string): boolean =>
+    recorded.has(name) || users.of(name).length > 0 || byName.get(name)?.some(wasLeftBySwarm) === true;
+  const isAskedFor = (name: string): boolean =>
+    volumes.some((pattern) => slotOfVolume(pattern, name) !== undefined) ||
+    byName.get(name)?.some(({ directory }) => directories.some((other) => areNested(directory, other))) === true;
+  const known = [...recorded, ...byName.keys()].filter(
+    volumes.length + directories.length === 0 ? isOfSwarm : isAskedFor,
+  );
+  return [...new Set([...known, ...volumes.filter((name) => !isPerSlot(name))])].sort();
+}
+
+function wasLeftBySwarm(instance: VolumeInstance): boolean {
+  return isSetAside(instance) || instance.movedTo !== '' || instance.departure !== undefined;
+}
+
+function areNested(a: string, b: string): boolean {
+  return a !== '' && b !== '' && (`${a}/`.startsWith(`${b}/`) || `${b}/`.startsWith(`${a}/`));
+}

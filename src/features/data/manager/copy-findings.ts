@@ -1,0 +1,38 @@
+import { CopyCause, DataCopy_Kind, type DataRecord, type Finding } from '../../../api/index.js';
+import { argv, remedy } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { departedMs } from '../model/found-copies.js';
+import { copiesOf, nodeTrouble } from '../model/index.js';
+import { returnCommand, SPARED_MS } from './old-copy-rules.js';
+
+/**
+ * Finds the copies that a restore has left on another node, which is ready. Such a node was mostly down during the
+ * restore, and has come back with the newest writes. The finding lasts as long as `data prune` spares the copy.
+ */
+export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs: number): readonly Finding[] {
+  if (!record.formerCopies.some(({ departure }) => departure?.cause === CopyCause.RESTORE)) return [];
+  return copiesOf(tx, record.volume).flatMap((copy) => {
+    const { volume, kind, nodeId, hostname, departure, content } = copy;
+    const sinceMs = departedMs(copy) ?? -Infinity;
+    const isLeftByRestore = kind === DataCopy_Kind.VOLUME && departure?.cause === CopyCause.RESTORE;
+    if (!isLeftByRestore || nowMs >= sinceMs + SPARED_MS || nodeTrouble(tx.get('node', nodeId)) !== undefined)
+      return [];
+    const command = returnCommand(tx, copy);
+    return {
+      id: `data-copy:${volume}:${nodeId}`,
+      severity: 'note',
+      code: 'data-newer-copy',
+      subject: volume,
+      what: `volume ${volume} on ${hostname} has ${content}`,
+      why: 'the tasks use the restored volume, which lacks those writes',
+      ...remedy(
+        command && remedy('to return to that copy:', command),
+        'if you do not need it:',
+        argv`swarmctl data prune ${volume} --node ${hostname}`,
+      ),
+      sinceMs,
+      nodeId,
+      event: `${sinceMs}`,
+    };
+  });
+}

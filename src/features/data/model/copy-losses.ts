@@ -1,0 +1,80 @@
+// What users are told about a copy that has writes of its own.
+import {
+  CopyCause,
+  CopyStanding,
+  create,
+  DataCopy_Kind,
+  DataLoss_Fate,
+  DataLossSchema,
+  msFromTimestamp,
+  type DataCopy,
+  type DataLoss,
+  type Departure,
+} from '../../../api/index.js';
+import { RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
+
+const CONTENTS: Readonly<Record<CopyCause, string>> = {
+  [CopyCause.UNKNOWN]: 'files that no task uses',
+  [CopyCause.MOVE]: 'the files that a move has left',
+  [CopyCause.RESTORE]: RESTORE_ASIDE_CONTENT,
+  [CopyCause.UNDO]: 'what was written between a restore and its undoing',
+  [CopyCause.ASSIGN]: 'what was written before data assign chose another copy',
+  [CopyCause.SCALING]: 'the files of a replica that scaling has removed',
+  [CopyCause.OTHER_WRITER]: 'what something outside the swarm has written after a move',
+  [CopyCause.SET_ASIDE]: 'files that were set aside',
+};
+
+/** A command that keeps the writes of a copy, or returns to them, and what it achieves. */
+export interface LossAdvice {
+  readonly text: string;
+  readonly command: string;
+}
+
+/** What a copy holds that has departed for this reason. */
+export function contentOfCause({ cause, backupAt }: Departure): string {
+  if (cause === CopyCause.RESTORE && backupAt !== undefined)
+    return `what was written after the backup of ${minuteText(msFromTimestamp(backupAt))}`;
+  // A newer leader may have stored a cause that this release does not know.
+  return cause in CONTENTS ? CONTENTS[cause] : CONTENTS[CopyCause.UNKNOWN];
+}
+
+/** Such as `2027-01-04 12:59 UTC`. */
+export function minuteText(ms: number): string {
+  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+/**
+ * The warning that a command is about to delete a copy, set it aside or leave it behind. Undefined if nothing is lost
+ * with that copy.
+ * @param outcome completes the sentence "pg on node1 has the current files, and", such as "will be deleted".
+ */
+export function lossOf(
+  copy: DataCopy,
+  fate: DataLoss_Fate,
+  outcome: string,
+  advice?: LossAdvice,
+): DataLoss | undefined {
+  const { name, hostname, standing, isSeen, content, kind, directory } = copy;
+  if (standing === CopyStanding.CONTAINED) return undefined;
+  const folder = directory === '' || kind === DataCopy_Kind.DIRECTORY ? '' : ` (the folder ${directory})`;
+  const only = standing === CopyStanding.OWN_WRITES ? '; no other copy has that' : '';
+  return create(DataLossSchema, {
+    fate,
+    name,
+    hostname,
+    isUncertain: standing === CopyStanding.UNKNOWN || !isSeen,
+    text: `${name} on ${hostname}${folder} ${isSeen ? 'has' : 'may have'} ${content}, and ${outcome}${only}`,
+    remedy: advice?.text ?? '',
+    remedyCommand: advice?.command ?? '',
+  });
+}
+
+/**
+ * The warning that a move is about to replace a copy.
+ * @param isKept whether the node can set the copy's files aside. Those in a folder of the host stay where they are.
+ */
+export function replacementLoss(copy: DataCopy, isKept: boolean): DataLoss | undefined {
+  if (copy.directory !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
+  if (isKept) return lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside');
+  return lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted');
+}

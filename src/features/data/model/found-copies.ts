@@ -1,0 +1,176 @@
+// The first half of `copiesOf`: which copies a volume has, and why each is not the current one.
+import {
+  CopyCause,
+  DataCopy_Kind,
+  msFromTimestamp,
+  TaskState,
+  type DataRecord,
+  type Departure,
+  type FormerCopy,
+} from '../../../api/index.js';
+import { isAnonymousName } from '../../../specs/kept-mounts.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { checkOf, moveTarget } from './data-record.js';
+import { byLastUse, nodesUsing, servicesOf, tasksOfVolume } from './data-records.js';
+import { departure, formerCopiesOf, isAt } from './former-copies.js';
+import { COPY_LABEL, OLD_COPY_LABEL } from './labels.js';
+import { asideTimeMs, isAsideName, RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
+import { isSetAside, type CopySights, type VolumeInstance } from './seen-volumes.js';
+
+export interface FoundCopy {
+  readonly kind: DataCopy_Kind;
+  readonly name: string;
+  readonly nodeId: string;
+  /** Undefined for a current copy. */
+  readonly departure: Departure | undefined;
+  readonly isOutdated: boolean;
+  /** What its node has listed. For a folder of the host, that is the volume which remembers the folder. */
+  readonly instance?: VolumeInstance;
+  /** What the volume's record remembers of it. */
+  readonly former?: FormerCopy | undefined;
+}
+
+/** Finds the copies that nodes have listed, and those that the store expects on the nodes that have not answered. */
+export function findCopies(
+  tx: ReadTransaction,
+  volume: string,
+  record: DataRecord | undefined,
+  { instances, answeredNodeIds }: CopySights,
+): readonly FoundCopy[] {
+  const currentNodeIds = currentNodesOf(tx, volume, record, instances);
+  const seen = instances.flatMap((instance): readonly FoundCopy[] => {
+    const { name, nodeId, movedTo, labels } = instance;
+    const folder = folderBeside(instance);
+    if (name === volume && currentNodeIds.has(nodeId))
+      return [{ ...currentCopy(volume, nodeId), isOutdated: movedTo !== '', instance }, ...folder];
+    if (isSetAside(instance)) return [asideCopy(tx, instance, record)];
+    const isBeingFilled = record !== undefined && moveTarget(record) === nodeId;
+    if (name !== volume || isBeingFilled || COPY_LABEL in labels) return [];
+    return [unusedCopy(instance, record), ...folder];
+  });
+  // Nodes do not list an anonymous volume until it has a stamp.
+  const mayHaveCurrent = (nodeId: string): boolean => !answeredNodeIds.has(nodeId) || isAnonymousName(volume);
+  const expected = [
+    ...[...currentNodeIds].filter(mayHaveCurrent).map((nodeId) => currentCopy(volume, nodeId)),
+    ...(record === undefined ? [] : rememberedCopies(record)).filter(
+      ({ nodeId }) => !answeredNodeIds.has(nodeId) && tx.get('node', nodeId) !== undefined,
+    ),
+  ];
+  const unseen = expected.filter(
+    (copy, at) =>
+      !seen.some((one) => isAt(one, copy) || (copy.former !== undefined && one.former === copy.former)) &&
+      !expected.slice(0, at).some((one) => isAt(one, copy)),
+  );
+  return [...seen, ...unseen];
+}
+
+/** The nodes on which tasks use the volume, or will when they start. */
+function currentNodesOf(
+  tx: ReadTransaction,
+  volume: string,
+  record: DataRecord | undefined,
+  instances: readonly VolumeInstance[],
+): ReadonlySet<string> {
+  if (record === undefined) return new Set([...nodesUsing(tx, volume), ...lastNodesOfReplicas(tx, volume)]);
+  // A node that has joined again has a new id, and is recognized by the stamp.
+  const recordedStampId = checkOf(record)?.stampId;
+  const stamped = instances.filter(
+    ({ name, stampId, movedTo }) => name === volume && Boolean(stampId) && stampId === recordedStampId && !movedTo,
+  );
+  const isOnHome = stamped.length === 0 || stamped.some(({ nodeId }) => nodeId === record.nodeId);
+  const home = isOnHome ? record.nodeId : (stamped[0]?.nodeId ?? '');
+  return new Set([home, ...nodesUsing(tx, volume)].filter((id) => id !== ''));
+}
+
+/** The node of the last task of each replica, so that a stopped service keeps its copies. */
+function lastNodesOfReplicas(tx: ReadTransaction, volume: string): readonly string[] {
+  const tasks = byLastUse(tasksOfVolume(tx, volume)).filter(
+    ({ desiredState, jobIteration }) => desiredState < TaskState.REMOVE && jobIteration === undefined,
+  );
+  const replicas = Map.groupBy(tasks, ({ serviceId, slot, nodeId }) => `${serviceId} ${slot === 0n ? nodeId : slot}`);
+  return [...replicas.values()].flatMap(([last]) => last?.nodeId ?? []);
+}
+
+function currentCopy(name: string, nodeId: string): FoundCopy {
+  return { kind: DataCopy_Kind.VOLUME, name, nodeId, departure: undefined, isOutdated: false };
+}
+
+function asideCopy(tx: ReadTransaction, instance: VolumeInstance, record: DataRecord | undefined): FoundCopy {
+  const { name, nodeId, labels } = instance;
+  const found = { kind: DataCopy_Kind.ASIDE, name, nodeId, instance };
+  if (servicesOf(tx, [name]).length > 0) return { ...found, departure: undefined, isOutdated: false };
+  const former = record && formerCopiesOf(record).find((one) => isAt(one, instance));
+  const cause = labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT ? CopyCause.RESTORE : CopyCause.SET_ASIDE;
+  const why = former?.departure?.at === undefined ? departure(cause, asideTimeMs(name)) : former.departure;
+  return { ...found, former, departure: why, isOutdated: true };
+}
+
+/** A copy that has the volume's name, and that no task uses. */
+function unusedCopy(instance: VolumeInstance, record: DataRecord | undefined): FoundCopy {
+  const { name, nodeId, stampId, movedTo, outdatedAt, details } = instance;
+  // A node that has stamps and was told would have marked the copy. So an unmarked volume there is somebody else's.
+  const mayBeRecorded = movedTo !== '' || stampId === undefined || record?.untoldNodeIds.includes(nodeId) === true;
+  const formers = (record === undefined ? [] : formerCopiesOf(record)).filter((one) => !one.isDeleted);
+  const former =
+    formers.find((one) => one.name === name && one.stampId !== '' && one.stampId === stampId) ??
+    formers.find((one) => isAt(one, instance) && (mayBeRecorded || one.departure?.cause === CopyCause.SCALING));
+  const stored = former?.departure ?? instance.departure ?? departure(CopyCause.UNKNOWN, undefined);
+  // Only the source of a move gets a fingerprint, so that proves a move which an earlier release has not recorded.
+  const otherWrites = details?.otherWrites ?? 'unknown';
+  const hasFingerprint = movedTo !== '' && otherWrites !== 'unknown';
+  const hasMoved = stored.cause === CopyCause.MOVE || (stored.cause === CopyCause.UNKNOWN && hasFingerprint);
+  const causeOfMoved = otherWrites === 'some' ? CopyCause.OTHER_WRITER : CopyCause.MOVE;
+  const cause = hasMoved ? causeOfMoved : stored.cause;
+  const isRecordedAsOutdated =
+    former === undefined
+      ? mayBeRecorded && record?.earlierNodeIds.includes(nodeId) === true
+      : cause !== CopyCause.SCALING;
+  return {
+    kind: DataCopy_Kind.VOLUME,
+    name,
+    nodeId,
+    instance,
+    former,
+    departure: { ...stored, cause, at: stored.at ?? outdatedAt },
+    isOutdated: movedTo !== '' || isRecordedAsOutdated,
+  };
+}
+
+/** The host's folder to which a volume was bound, before its data moved away and came back into a plain volume. */
+function folderBeside(instance: VolumeInstance): readonly FoundCopy[] {
+  const { directory: name, nodeId, hasDriver } = instance;
+  if (name === '' || hasDriver) return [];
+  const why = departure(CopyCause.MOVE, undefined);
+  return [{ kind: DataCopy_Kind.DIRECTORY, name, nodeId, instance, departure: why, isOutdated: true }];
+}
+
+/** The other copies that the record knows of, newest first. */
+function rememberedCopies(record: DataRecord): readonly FoundCopy[] {
+  const formers = formerCopiesOf(record);
+  const remembered = formers
+    // A move deletes the copy that it replaces if that is unchanged, so its aside may never have existed.
+    .filter(
+      ({ isDeleted, name, departure: why }) => !isDeleted && !(isAsideName(name) && why?.cause === CopyCause.MOVE),
+    )
+    .map((former) => ({
+      kind: isAsideName(former.name) ? DataCopy_Kind.ASIDE : DataCopy_Kind.VOLUME,
+      name: former.name,
+      nodeId: former.nodeId,
+      former,
+      departure: former.departure ?? departure(CopyCause.UNKNOWN, undefined),
+      isOutdated: former.departure?.cause !== CopyCause.SCALING,
+    }));
+  const earlier = record.earlierNodeIds
+    .filter((nodeId) => !formers.some((one) => one.nodeId === nodeId))
+    .map((nodeId) => ({
+      ...currentCopy(record.volume, nodeId),
+      departure: departure(CopyCause.UNKNOWN, undefined),
+      isOutdated: true,
+    }));
+  return [...remembered, ...earlier];
+}
+
+/** When the copy has departed; undefined if that is unknown. */
+export function departedMs({ departure: why }: { readonly departure?: Departure | undefined }): number | undefined {
+  return why?.at && msFromTimestamp(why.at);
+}
