@@ -1,7 +1,7 @@
 import { defineConfig } from 'vitest/config';
 
 import { PATTERNS } from './scripts/testing/files.mjs';
-import { BUILT, builtCode } from './test/support/runner/built-code.js';
+import { BUILT, builtCode, exportedClient } from './test/support/runner/built-code.js';
 import { FILES_MAX, ownNetwork } from './test/support/runner/own-network.js';
 import { canMakeNetworks, isPrivileged } from './test/support/runner/privileges.js';
 import { SlowestFirst } from './test/support/runner/slowest-first.js';
@@ -15,7 +15,7 @@ export default defineConfig({
     sequence: { sequencer: SlowestFirst },
     projects: [
       {
-        plugins: isBuilt ? [builtCode()] : [],
+        plugins: isBuilt ? [exportedClient(), builtCode()] : [exportedClient()],
         test: {
           name: 'unit',
           server: { deps: { external: [BUILT] } },

@@ -47,7 +47,7 @@ export interface ObjectCalls {
    * @example await swarm.resources<{ url: string }>('site').create({ name: 'blog', payload: { url } })
    */
   resources<Payload = unknown>(kind: string): Collection<Resource<Payload>, ResourceSpec<Payload>> & Removing;
-  /** The output of tasks. Unlike a watch, it fails with `unreachable` if the leader changes: go on with `since`. */
+  /** The output of tasks. With `follow`, it goes on after a change of leader, and gives up after a minute without one. */
   logs(options: LogOptions): AsyncIterable<LogMessage>;
   /**
    * What nodes and their tasks use now. The first call makes them report every 5 s for a minute, so it has no figures

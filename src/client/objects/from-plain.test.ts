@@ -40,6 +40,7 @@ it.each<[string, unknown]>([
   ['spec must be an object with some of name, labels,', 'web'],
   ['spec.task.container: there is no field Image, only image,', { task: { container: { Image: 'a' } } }],
   ['spec: replicated and global exclude each other', { replicated: { replicas: 1 }, global: {} }],
+  ['spec.replicated.replicas must be given', { replicated: {} }],
   ['spec.global must be {}', { global: true }],
   ['spec.name must be a string', { name: null }],
   ['spec.labels["port"] must be a string', { labels: { port: 80 } }],

@@ -39,6 +39,15 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
   'FileTarget.mode': 0o444,
 };
 
+/** Fields whose zero the manager would accept, and that would do harm: a node's would demote it. */
+const REQUIRED = new Set([
+  'NodeSpec.desiredRole',
+  'NodeSpec.membership',
+  'NodeSpec.availability',
+  'ReplicatedService.replicas',
+  'Mount.type',
+]);
+
 /** The smallest and the largest value of each type of whole numbers. */
 const RANGES: Partial<Record<ScalarType, readonly [number, number]>> = {
   [ScalarType.INT32]: [-(2 ** 31), 2 ** 31 - 1],
@@ -80,6 +89,7 @@ export function fromPlain<Schema extends DescMessage>(
     }
     const name = plainName(field);
     const value = given[name] === undefined ? DEFAULTS[keyOf(field)] : given[name];
+    if (value === undefined && REQUIRED.has(keyOf(field))) throw wrong(`${path}.${name}`, 'given');
     if (isDeepStrictEqual(value, before[name])) continue;
     const converted = value === undefined ? undefined : fieldOf(field, value, `${path}.${name}`, old);
     if (field.oneof === undefined) message[field.localName] = converted ?? unset[field.localName];

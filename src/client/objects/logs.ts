@@ -1,5 +1,12 @@
-import { LogStream, msFromTimestamp, timestampFromMs, type LogMessage as Published } from '../../api/index.js';
+import {
+  LogStream,
+  msFromTimestamp,
+  timestampFromMs,
+  type LogMessage as Published,
+  type SubscribeLogsRequest,
+} from '../../api/index.js';
 import { invalid } from '../../base/index.js';
+import { subscribedLines } from '../../features/logs/client/follow-logs.js';
 import { checkOptions } from '../options.js';
 import type { LogOptions } from './calls.js';
 import { nodeKind, serviceKind, taskKind, type Kind, type Stored } from './kinds.js';
@@ -32,8 +39,10 @@ export async function* readLogs(
       since: since && timestampFromMs(since.getTime()),
     },
   };
-  for await (const { messages } of manager.logs.subscribeLogs(request, { signal }))
-    yield* messages.map(plainLogMessage);
+  const subscribe = (next: SubscribeLogsRequest) => manager.logs.subscribeLogs(next, { signal });
+  for await (const lines of subscribedLines(subscribe, request, manager.clock, signal)) {
+    yield* lines.map(plainLogMessage);
+  }
 }
 
 function plainLogMessage({ context, timestamp, stream, data, attrs }: Published): LogMessage {

@@ -34,6 +34,7 @@ it('refuses wrong arguments by name, and changes nothing', async () => {
     ['spec must be an object with some of name,', ({ services }) => services.update('web', (() => 5) as never)],
     ['update: edit must be a function', ({ services }) => services.update('web', { name: 'web' } as never)],
     ['renaming services', ({ services }) => services.update('web', (spec) => ({ ...spec, name: 'other' }))],
+    ['spec.desiredRole must be given', ({ nodes }) => nodes.update('m1', () => ({ availability: 'drain' }) as never)],
     ['give the id or name of a service', ({ services }) => services.remove(undefined as never)],
     ['filter: there is no option label,', ({ services }) => services.list({ label: 'a' } as never)],
     ['desiredState must be one of new,', ({ tasks }) => tasks.list({ desiredState: 'RUNNING' as never })],
@@ -62,6 +63,23 @@ it('gives up a call when no manager runs', async () => {
   const { cluster, swarm } = await startSwarm({ seed: 1 });
   cluster.crash(cluster.manager, 'process');
   await expect(cluster.wait(swarm.nodes.list())).rejects.toEqual(failure('unreachable', 'no manager runs'));
+});
+
+it('follows logs under a new leader', async () => {
+  const { cluster, swarm } = await startSwarm({ seed: 1, script: ({ slot }) => ({ logs: [`slot ${slot}`] }) }, 3);
+  await cluster.wait(swarm.services.create({ name: 'web', task }));
+  const follow = async (): Promise<void> => {
+    let hasCrashed = false;
+    for await (const { text } of swarm.logs({ service: 'web', follow: true })) {
+      if (text === 'slot 2') return;
+      if (hasCrashed) continue;
+      hasCrashed = true;
+      cluster.crash(cluster.leader!, 'process');
+      await swarm.services.update('web', (spec) => void (spec.replicated = { replicas: 2 }));
+    }
+    throw new Error('the log has ended');
+  };
+  await expect(cluster.wait(follow(), 120_000)).resolves.toBeUndefined();
 });
 
 it('applies each write once, if the leader dies between the commit and its answer', async () => {

@@ -9,12 +9,16 @@ export async function startSwarm(
   managers = 1,
 ): Promise<{ readonly cluster: SimCluster; readonly swarm: Client }> {
   const cluster = new SimCluster(options);
+  await addManagers(cluster, managers);
+  return { cluster, swarm: simulatedClient(cluster) };
+}
+
+export async function addManagers(cluster: SimCluster, managers: number): Promise<void> {
   for (let count = 1; count <= managers; count++) {
     if (count === 1) cluster.addManager();
     else cluster.addPeerManager();
     await cluster.until(() => cluster.serving.length === count && cluster.joinToken() !== '', 60_000, 'it serves');
   }
-  return { cluster, swarm: simulatedClient(cluster) };
 }
 
 export async function restart(cluster: SimCluster, machine: SimMachine): Promise<void> {

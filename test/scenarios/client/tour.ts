@@ -71,7 +71,7 @@ async function tourResources(swarm: Client): Promise<void> {
   const { id } = await notes.create({ name: 'first', labels: { a: 'b' }, payload: foreign });
   expect(await notes.list({ labels: { a: '' } })).toMatchObject([{ name: 'first', kind: 'note', payload: foreign }]);
   for (const given of [id, 'first']) await expect(counters.remove(given)).rejects.toEqual(failure('not-found', given));
-  await expect(swarm.extensions.remove(extension.id)).rejects.toEqual(failure('refused', 'in use'));
+  await expect(swarm.extensions.remove(extension.id)).rejects.toEqual(failure('refused', 'extension'));
   await notes.remove('first');
   await swarm.extensions.remove(extension.id);
 }

@@ -23,6 +23,17 @@ export function builtCode(): Plugin {
   };
 }
 
+/** Gives an example the same client as its test, in place of the bundle that the package exports. */
+export function exportedClient(): Plugin {
+  return {
+    name: 'exported-client',
+    enforce: 'pre',
+    resolveId(id) {
+      return id === 'swarmkit-ts/client' ? this.resolve('./src/client/index.ts', `${ROOT}package.json`) : undefined;
+    },
+  };
+}
+
 /** Mocks only reach the modules that the test runner loads. */
 function mocksModules(file = ''): boolean {
   return file.endsWith('.test.ts') && readFileSync(file, 'utf8').includes('vi.mock(');
