@@ -16,6 +16,7 @@ import * as daily from './managers/daily.bench.js';
 import * as dashboard from './dashboard/dashboard.bench.js';
 import * as deadHosts from './dead-hosts/dead-hosts.bench.js';
 import * as dumps from './dumps/dumps.bench.js';
+import * as embedded from './embedded/embedded.bench.js';
 import * as growth from './managers/growth.bench.js';
 import * as hold from './components/hold.bench.js';
 import * as hosts from './hosts/hosts.bench.js';
@@ -85,6 +86,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   dumps,
   pauses,
   sparse,
+  embedded,
 };
 
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];

@@ -1,7 +1,7 @@
 // How long is a service short of replicas when a machine loses its power? Real managers and agents answer, in one
 // process and on virtual time: the same every time for the same seed.
 //
-//   npm install swarmkit-ts && node simulate.ts      (Node.js 24)
+//   npm install ./swarmkit-ts-*.tgz && node simulate.ts      (Node.js 24; "npm pack" in a checkout makes the tarball)
 import { by, create, ServiceSpecSchema, SimCluster, TaskState, taskState } from 'swarmkit-ts/simulation';
 
 const REPLICAS = 6;

@@ -23,13 +23,28 @@ const PROGRAMS = {
   'swarm-rafttool': 'rafttool',
 };
 
+/** What the package exports. */
+const LIBRARIES = { client: 'dist/client/index.js', node: 'dist/embed/index.js', simulation: 'dist/simulation.js' };
+
+/**
+ * An ES module's import of `node:http` reads all its exports, and so loads Node's WebSocket client: 13 MiB of memory.
+ * `require` does not.
+ */
+const requiredHttp = {
+  name: 'required-http',
+  resolveId: {
+    filter: { id: /^node:http$/ },
+    handler: (_id, _importer, { kind }) => (kind === 'require-call' ? null : '\0http.cjs'),
+  },
+  load: { filter: { id: /^\0http\.cjs$/ }, handler: () => "module.exports = require('node:http');" },
+};
+
 const build = currentCommit();
 const bundledModules = new Set();
 
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
-writeFileSync(`${directory}/simulation.js`, await inOneFile('dist/simulation.js', 'esm'));
-writeFileSync(`${directory}/client.js`, await inOneFile('dist/client/index.js', 'esm'));
+await writeLibraries();
 writeFileSync(`${directory}/swarmd-logs.cjs`, await inOneFile('dist/cli/swarmd-logs.js', 'cjs'));
 const launcher = await inOneFile('dist/cli/compiled-code.js', 'cjs');
 for (const [name, module] of Object.entries(PROGRAMS)) {
@@ -48,6 +63,18 @@ function licences() {
   if (node === undefined) return libraries;
   const read = (name) => readFileSync(`${cwd}${node}/${name}`, 'utf8');
   return withNode(libraries, { version: JSON.parse(read('package.json')).version, licence: read('LICENSE') });
+}
+
+/** The libraries share their files, so that a class is the same object in all of them, and is loaded once. */
+async function writeLibraries() {
+  const names = { entryFileNames: 'library-[name].js', chunkFileNames: 'library-part-[hash].js' };
+  // In a file of its own, the check runs before the shared files, which an old Node.js cannot run.
+  const groups = [{ name: 'version', test: /\/sim\/require-node-version\.js$/, includeDependenciesRecursively: false }];
+  for (const { fileName, code } of await bundle(LIBRARIES, { format: 'esm', codeSplitting: { groups }, ...names }, [
+    requiredHttp,
+  ])) {
+    writeFileSync(`${directory}/${fileName}`, code);
+  }
 }
 
 /** The code of a module with all its imports. */
@@ -74,12 +101,12 @@ async function writeParts(name, input) {
 }
 
 /** Bundles a module with its imports. Returns the files. */
-async function bundle(input, output) {
+async function bundle(input, output, plugins = []) {
   const bundled = await rolldown({
     ...BUNDLE_OPTIONS,
     cwd,
     input,
-    plugins: input.endsWith('/swarmd-network.js') ? [onlyNetworkCodecs] : [],
+    plugins: input === 'dist/cli/swarmd-network.js' ? [onlyNetworkCodecs] : plugins,
     transform: { define: { SWARMKIT_BUILD: JSON.stringify(build) } },
   });
   // Functions and classes keep their names, for stack traces and profiles.

@@ -19,6 +19,42 @@ it('refuses an old Node.js before the simulation uses what that lacks', async ()
   expect(await node('--input-type=module', '--eval', script)).toMatch(/^the simulation needs Node.js 24 or later/);
 });
 
+it('has one ClientError in all that it exports', async () => {
+  const script = `
+    const { ClientError } = await import('swarmkit-ts/client');
+    const { SimCluster, simulatedClient } = await import('swarmkit-ts/simulation');
+    const embedded = await import('swarmkit-ts/node');
+    const cluster = new SimCluster({ seed: 1 });
+    cluster.addManager();
+    const errors = [embedded.startNode({}), cluster.wait(simulatedClient(cluster).services.get('none'))];
+    const areOurs = await Promise.all(errors.map((call) => call.catch((error) => error instanceof ClientError)));
+    console.log(embedded.ClientError === ClientError, ...areOurs);`;
+  expect(await node('--input-type=module', '--eval', script)).toBe('true true true\n');
+});
+
+it('runs modules in threads, updates them and loses a node with examples/own-executor.ts', async () => {
+  const output = await node('examples/own-executor.ts');
+  expect(output).toMatch(/^version 1 runs on a, b, c\nversion 2 runs on .*\n/);
+  expect(output).toContain('  log: hello from version 1 in slot 3\n');
+  expect(output).toMatch(/\nnode c is gone\nversion 2 runs on [ab], [ab], [ab]\n$/);
+});
+
+it('keeps the contract of executors with that of examples/own-executor.ts', async () => {
+  const script = `
+    import { checkExecutor } from 'swarmkit-ts/node';
+    import { threadExecutor } from './examples/own-executor.ts';
+    const module = (source) => ({ configs: () => ({ 'main.mjs': Buffer.from(source) }) });
+    const examples = { runs: module('setInterval(() => {}, 1000)'), completes: module(';'), fails: module('throw 1') };
+    await checkExecutor({ ...examples, create: threadExecutor, cannotStart: {}, timeoutMs: 60_000 });
+    console.log('kept');`;
+  expect(await node('--input-type=module', '--eval', script)).toBe('kept\n');
+});
+
+it('embeds nodes that print nothing, take no signals, and let the process end', async () => {
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, ['test/support/installation/guest.ts']);
+  expect({ stdout, stderr }).toEqual({ stdout: 'the process ends by itself\n', stderr: '' });
+});
+
 it('loads swarmkit-ts/client', async () => {
   const script = "console.log(typeof (await import('swarmkit-ts/client')).connect)";
   expect(await node('--input-type=module', '--eval', script)).toBe('function\n');

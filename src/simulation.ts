@@ -3,7 +3,7 @@ import './sim/require-node-version.js';
 
 export { create } from '@bufbuild/protobuf';
 export * from './api/index.js';
-export * from './base/host-port.js';
+export { isUnspecifiedHost, joinHostPort, splitHostPort } from './base/host-port.js';
 export * from './base/ip.js';
 export { simulatedClient } from './client/simulated-client.js';
 export * from './gossip/bootstrap-keys.js';

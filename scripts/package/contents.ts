@@ -12,7 +12,7 @@ export const PROGRAMS = ['swarmd', 'swarmctl', 'swarm', 'swarm-rafttool'];
 const COMPLETED = ['swarmctl', 'swarm'];
 
 /** Caches of compiled code, and the libraries that only npm's package exports. */
-const LEFT_OUT = /\.compiled|\/(client|simulation)\.js$/;
+const LEFT_OUT = /\.compiled|\/library-[^/]+\.js$/;
 
 /** The file build.json. */
 export interface Build {

@@ -27,6 +27,11 @@ export function isUnspecifiedHost(host: string): boolean {
   return UNSPECIFIED_HOST.test(host);
 }
 
+/** Whether only this machine reaches the host. */
+export function isLoopbackHost(host: string): boolean {
+  return /^(127\.|::1$|localhost$)/.test(host);
+}
+
 /** Joins host and port. An IPv6 host gets brackets. */
 export function joinHostPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;

@@ -1,3 +1,4 @@
+import { isLoopbackHost, splitHostPort } from '../base/index.js';
 import { Node, type NodeDeps, type NodeOptions } from '../node/index.js';
 import { overlayObstacle } from '../platform/network/obstacle.js';
 import type { DaemonSettings } from './settings.js';
@@ -16,7 +17,10 @@ export function createNode(
   deps: NodeDeps,
 ): Node {
   const options = { ...given, noExec: !flags.exec };
-  const relays = flags.gossipRelay && overlayRefusal(flags) !== undefined;
+  const { gossipRelay } = flags;
+  const isWanted =
+    typeof gossipRelay === 'boolean' ? gossipRelay : !isLoopbackHost(splitHostPort(given.listenRemoteApi).host);
+  const relays = isWanted && overlayRefusal(flags) !== undefined;
   return relays ? new RelayingNode(options, deps) : new Node(options, deps);
 }
 

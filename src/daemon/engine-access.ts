@@ -1,14 +1,12 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-import type { Disk, Logger } from '../base/index.js';
+import { isLoopbackHost, type Disk, type Logger } from '../base/index.js';
 import { readCertificates, readKeyPair, type NamedFile } from '../ca/tls-files.js';
 import { hostGroup, type EngineTls, type HttpAccess, type HttpAddress, type ServerTls } from '../platform/index.js';
 
 /** Members of this group may use Docker's socket. */
 const DEFAULT_GROUP = 'docker';
-
-const LOOPBACK = /^(127\.|::1$|localhost$)/;
 
 /** Flags that restrict access to the Engine API, named as in dockerd. */
 export interface AccessFlags {
@@ -43,7 +41,7 @@ export async function engineAccess(
     return group === undefined ? {} : { group };
   }
   const tls = await serverTls(flags, deps);
-  if (address.kind === 'tcp' && tls?.ca === undefined && !LOOPBACK.test(address.host)) {
+  if (address.kind === 'tcp' && tls?.ca === undefined && !isLoopbackHost(address.host)) {
     deps.log.warn(
       { 'engine.api': `tcp://${address.host}:${address.port}` },
       'whoever reaches the Engine API has root privileges on every node: add --tlsverify, or listen on unix:// or 127.0.0.1',

@@ -19,7 +19,8 @@ export interface DaemonSettings extends RaftFlags, AccessFlags, UserFlags {
   readonly label: readonly string[];
   readonly csiPlugin: readonly string[];
   readonly unlockKeyFile?: string;
-  readonly gossipRelay: boolean;
+  /** An embedded node on loopback leaves the gossip's port alone: no engine of another machine could reach it. */
+  readonly gossipRelay: boolean | 'unless on loopback';
   readonly exec: boolean;
   readonly overlayNetworks: boolean;
 }

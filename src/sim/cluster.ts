@@ -1,5 +1,6 @@
+import { executorProblem, type Executor } from '../agent/custom/index.js';
 import { Control } from '../api/index.js';
-import { Code, errorText, SILENT_LOGGER, SwarmError, type LogFields, type Logger } from '../base/index.js';
+import { Code, errorText, invalid, SILENT_LOGGER, SwarmError, type LogFields, type Logger } from '../base/index.js';
 import { createClient, type CsiPlugins, type RpcChannel, type RpcClient } from '../rpc/index.js';
 import type { ReadTransaction, Store } from '../store/index.js';
 import { SimClock } from './clock.js';
@@ -25,6 +26,8 @@ export interface SimClusterOptions {
   readonly openHistory?: MachineDeps['openHistory'];
   /** Behaviour of each task. Default: every task runs until it is stopped. */
   readonly script?: SimScripts;
+  /** Makes your own executor at each start of a machine's node. It runs the tasks in place of `script`. */
+  readonly executor?: (machine: string) => Executor;
   /** CSI plugins of a machine, by its name. Default: none. */
   readonly csiPlugins?: (machine: string, isAlive: () => boolean) => CsiPlugins;
   /** Name of a machine whose complete log goes into the trace. */
@@ -66,6 +69,9 @@ export class SimCluster {
   #observed: SimMachine | undefined;
 
   constructor(options: SimClusterOptions) {
+    if (options.executor !== undefined && typeof options.executor !== 'function') {
+      throw invalid("executor must be a function that makes a machine's executor");
+    }
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     this.network = new SimNetwork({}, { clock: this.clock, random: this.random.fork() });
@@ -250,7 +256,7 @@ export class SimCluster {
   #add(prefix: string): SimMachine {
     const number = ++this.#added;
     const name = `${prefix}${number}`;
-    const { csiPlugins } = this.#options;
+    const { csiPlugins, executor } = this.#options;
     const machine = new SimMachine(name, `10.0.0.${number}`, {
       clock: this.clock,
       network: this.network,
@@ -259,6 +265,7 @@ export class SimCluster {
       random: this.random,
       log: this.#log({}),
       script: this.#options.script ?? (() => ({})),
+      executor: executor && ((machine) => checked(executor(machine))),
       ...(csiPlugins === undefined ? {} : { csiPlugins }),
     });
     machine.program = this.program;
@@ -284,6 +291,12 @@ export class SimCluster {
     };
     return { ...base, debug: note, info: note, warn: note, error: noted };
   }
+}
+
+function checked(executor: Executor): Executor {
+  const problem = executorProblem(executor);
+  if (problem !== undefined) throw invalid(problem);
+  return executor;
 }
 
 /** A channel whose calls reject when the server's process ends. */

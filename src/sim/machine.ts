@@ -1,3 +1,4 @@
+import { ExecutorAdapter, type Executor } from '../agent/custom/index.js';
 import type { NodeSpec_Availability } from '../api/index.js';
 import { canceled, sleep, type Logger, NEVER } from '../base/index.js';
 import type { HistoryFile } from '../features/history/manager/index.js';
@@ -50,6 +51,8 @@ export interface MachineDeps {
   readonly log: Logger;
   /** Behaviour of each task. */
   readonly script: SimScripts;
+  /** Makes a program's own executor, which then runs the tasks in place of the scripts. */
+  readonly executor?: ((machine: string) => Executor) | undefined;
   /** CSI plugins of a machine, by its name. Default: none. */
   readonly csiPlugins?: (machine: string, isAlive: () => boolean) => CsiPlugins;
 }
@@ -104,6 +107,7 @@ export class SimMachine {
   #crashCountdown: { operations: number; readonly crash: () => void } | undefined;
   #release: () => void = () => undefined;
   #stop: (() => void) | undefined;
+  #customExecutor: ExecutorAdapter | undefined;
   readonly #deps: MachineDeps;
   readonly #diskRandom: SeededRandom;
 
@@ -140,6 +144,9 @@ export class SimMachine {
     const stop = new AbortController();
     this.disk.intercept = (operation) => this.#onDiskOperation(operation, clock);
     const { promise: gone, resolve } = Promise.withResolvers<void>();
+    const custom = this.#deps.executor?.(this.name);
+    const describe = () => this.executor.description;
+    this.#customExecutor = custom && new ExecutorAdapter(custom, { describe, clock, log });
     const node = this.program(
       { stateDir: STATE_DIR, listenRemoteApi: `0.0.0.0:${PORT}`, listenControlApi: CONTROL_SOCKET, ...options },
       {
@@ -151,7 +158,7 @@ export class SimMachine {
         crypto: SIM_CRYPTO,
         aead: SIM_AEAD,
         backupCrypto: SIM_BACKUP_CRYPTO,
-        executor: this.executor,
+        executor: this.#customExecutor ?? this.executor,
         loadManager: async () => managerCode,
         history: openHistory && { openFile: () => openHistory(this.name, clock), bootId: this.bootId },
         ...(web === undefined
@@ -228,6 +235,7 @@ export class SimMachine {
   /** Kills the node. A process crash leaves containers running. A machine crash stops them and loses unsynced data. */
   crash(crash: Crash, unsynced: Unsynced = { kind: 'lost' }): void {
     this.life?.clock.kill();
+    this.#customExecutor?.crash();
     this.life = undefined;
     this.#crashCountdown = undefined;
     this.#deps.network.crash(this.host, crash);
@@ -259,6 +267,7 @@ export class SimMachine {
     this.lastEnd = life.ended;
     this.life = undefined;
     life.clock.kill();
+    void this.#customExecutor?.close();
     this.disk.intercept = undefined;
     this.executor = this.executor.successor();
     this.#release();

@@ -21,6 +21,7 @@ import { runEngine } from '../../daemon/engine.js';
 import { withListenFlag } from '../../daemon/flag-error.js';
 import { createLocalNode, ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
 import { raftTiming } from '../../daemon/raft-timing.js';
+import { checkSocketPath } from '../../daemon/socket-path.js';
 import { createWorld, type World } from '../../daemon/world.js';
 import { warnOfEarlierUnit } from '../../features/machines/client/setup/installed.js';
 import type { NodeOptions } from '../../node/index.js';
@@ -30,7 +31,7 @@ import { releaseMemoryAfterWork } from '../../platform/system/release-memory.js'
 import type { ServedDashboard } from './dashboard.js';
 import { checkEarlierState } from './earlier-state.js';
 import { externalCasOf } from './external-ca.js';
-import { checkForcedState, checkSocketPath, isTcp } from './flag-rules.js';
+import { checkForcedState, isTcp } from './flag-rules.js';
 import type { DaemonFlags } from './flags.js';
 import { importFromFlags } from './import-docker.js';
 import { listenersOf } from './listeners.js';

@@ -27,9 +27,6 @@ const EITHER: readonly (readonly [one: keyof DaemonFlags, other: keyof DaemonFla
   ['unlockKey', 'unlockKeyFile', '--unlock-key and --unlock-key-file: cannot be used together'],
 ];
 
-/** Maximum length of a socket path in bytes. Source: unix(7), without the final zero byte. */
-const SOCKET_PATH_BYTES_MAX = 107;
-
 /**
  * Refuses flags that have no effect in combination with the others.
  * @param isGiven whether a flag is on the command line, instead of having its default.
@@ -118,18 +115,6 @@ function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof Daem
   if (tls === undefined) return;
   if (!isTcp(engineApi)) throw invalid(`--${tls}: only valid with --engine-api tcp://…`);
   if (!isGiven('tls') && !isGiven('tlsverify')) throw invalid(`--${tls}: add --tlsverify, or --tls to serve everybody`);
-}
-
-/**
- * Refuses a path that is too long for a socket.
- * @param flag the flag that changes the path.
- */
-export function checkSocketPath(path: string, flag: string): void {
-  const bytes = Buffer.byteLength(path);
-  if (bytes <= SOCKET_PATH_BYTES_MAX) return;
-  throw invalid(
-    `${path}: a socket's path has at most ${SOCKET_PATH_BYTES_MAX} bytes, this one has ${bytes}: choose another with ${flag}`,
-  );
 }
 
 /** Whether an address is on the network instead of a local socket. */

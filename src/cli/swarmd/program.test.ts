@@ -3,9 +3,10 @@ import { describe, expect, it } from 'vitest';
 
 import { SwarmError } from '../../base/index.js';
 import { pemText } from '../../ca/pem.js';
+import { checkSocketPath } from '../../daemon/socket-path.js';
 import { SimDisk } from '../../sim/index.js';
 import { externalCasOf } from './external-ca.js';
-import { checkFlags, checkForcedState, checkSocketPath } from './flag-rules.js';
+import { checkFlags, checkForcedState } from './flag-rules.js';
 import type { DaemonFlags } from './flags.js';
 import { swarmdProgram } from './program.js';
 

@@ -10,10 +10,11 @@ import {
   writeFileSync,
 } from 'node:fs';
 
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 
 import { words, runCommand, type CommandResult } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
+import { compileLibraryFiles, runExamples, runGuide } from '../../support/installation/library.js';
 import { addSwarmd, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
 import { NODE, npm, packCheckout, ROOT } from '../../support/installation/package.js';
 import { importPostgres } from '../../support/images/postgres-image.js';
@@ -140,7 +141,16 @@ requires({ cli: true })('the package', () => {
     expect(checked).toMatchObject({ code: 0, stdout: '' });
   });
 
+  describe('as a library', () => {
+    beforeAll(() => compileLibraryFiles(home));
+
+    it("runs the README's program and the files of the guide", () => runGuide(home));
+
+    it('runs the examples', () => runExamples(home));
+  });
+
   it.each([
+    ['node', "(await import('swarmkit-ts/node')).startNode({ stateDir: 'state' })", 'ClientError'],
     ['client', "(await import('swarmkit-ts/client')).connect()", 'ClientError'],
     ['simulation', "import('swarmkit-ts/simulation')", 'Error'],
   ])('says that its %s needs a newer Node.js', async (name, use, error) => {

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 
+import { asCustom } from '../../../src/agent/custom/ours.test-helper.js';
 import { ExitError, TemporaryError, type Dependencies } from '../../../src/agent/exec/index.js';
 import {
   ConfigSchema,
@@ -19,6 +20,7 @@ import {
   type Task,
 } from '../../../src/api/index.js';
 import { SILENT_LOGGER } from '../../../src/base/index.js';
+import { checkExecutor } from '../../../src/embed/index.js';
 import { CryptoRandom, SystemClock } from '../../../src/platform/index.js';
 import { DockerClient } from '../../../src/platform/docker-client/index.js';
 import { DockerExecutor } from '../../../src/executors/docker/index.js';
@@ -108,6 +110,26 @@ requires({ root: true, dockerd: true, netns: true })('the docker executor', () =
     executor = newExecutor();
   });
   afterAll(() => executor?.close());
+
+  it('keeps the contract of executors', async () => {
+    const create = () => {
+      const next = newExecutor();
+      onTestFinished(() => next.close());
+      return asCustom(next);
+    };
+    // An image that is named by its id is never pulled.
+    const { Id: image } = await inspect<{ Id: string }>('/images/busybox/json');
+    await checkExecutor({
+      create,
+      runs: { image, command: ['sleep', '1000'] },
+      completes: { image, command: ['true'] },
+      fails: { image, command: ['false'] },
+      cannotStart: { image, command: ['/no/such/program'] },
+      countRunning: async () => (await inspect<readonly unknown[]>('/containers/json')).length,
+      timeoutMs: 30_000,
+    });
+    expect(await inspect('/containers/json?all=1')).toEqual([]);
+  });
 
   it('describes the node with the data of the engine', async () => {
     const description = await executor.describe(NEVER);

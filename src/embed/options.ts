@@ -1,0 +1,132 @@
+import { isIP } from 'node:net';
+import { resolve } from 'node:path';
+
+import { executorProblem } from '../agent/custom/index.js';
+import { ABILITY_LABEL_PREFIX } from '../api/index.js';
+import { isObject, isUnspecifiedHost, splitHostPort } from '../base/index.js';
+import { joinTokenIn, parseJoinToken, parseUnlockKey } from '../ca/index.js';
+import { ClientError } from '../client/types.js';
+import { checkSocketPath } from '../daemon/socket-path.js';
+import type { DaemonSettings } from '../daemon/settings.js';
+import type { NodeOptions } from './types.js';
+
+const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
+
+const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
+
+type Rule = readonly [allowed: string, isAllowed: (value: unknown) => boolean];
+
+const PATH: Rule = ['a path', (value) => isText(value) && !value.includes('\0') && !value.includes('://')];
+
+const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
+  stateDir: PATH,
+  executor: [
+    "'process', 'docker', or an object with the functions start, wait and stop",
+    (value) => value === 'process' || value === 'docker' || isObject(value),
+  ],
+  join: ['{ address, token }, as invite() of a manager returns it', isObject],
+  listen: ['IP:port, such as 0.0.0.0:2377', (value) => isIP(hostIn(value) ?? '') !== 0],
+  advertise: ['an IP address that other nodes can reach, with or without a port', isAdvertisable],
+  hostname: ['a text that is not empty', isText],
+  labels: [`an object of texts, whose keys have no "=" and do not begin with ${ABILITY_LABEL_PREFIX}`, areLabels],
+  controlSocket: PATH,
+  dockerSocket: PATH,
+  engineAddr: ['unix:///path or tcp://host:port', (value) => isText(value) && /^(unix:\/\/\/|tcp:\/\/)./.test(value)],
+  unlockKey: ['SWMKEY-1-…, as swarmctl cluster unlock-key prints it', (value) => parses(value, parseUnlockKey)],
+  forceNewCluster: ['true or false', (value) => typeof value === 'boolean'],
+  logger: [
+    `an object with the functions ${LOG_LEVELS.join(', ')}`,
+    (value) => isObject(value) && LOG_LEVELS.every((level) => typeof value[level] === 'function'),
+  ],
+  signal: ['an AbortSignal', (value) => value instanceof AbortSignal],
+};
+
+/** JavaScript checks no types, and a mistyped `join` would create a second swarm. No error quotes a value: it may be secret. */
+export function checkNodeOptions(options: NodeOptions): void {
+  const problem = shapeProblem(options) ?? combinationProblem(options);
+  if (problem !== undefined) throw new ClientError('refused', `startNode: ${problem}`);
+  checkSocketPath(controlSocketOf(options), 'controlSocket');
+  if (options.dockerSocket !== undefined) checkSocketPath(resolve(options.dockerSocket), 'dockerSocket');
+}
+
+export function controlSocketOf({ stateDir, controlSocket = `${stateDir}/swarmd.sock` }: NodeOptions): string {
+  return resolve(controlSocket);
+}
+
+/** The options as swarmd's flags would give them. */
+export function settingsOf({
+  stateDir,
+  executor = 'process',
+  hostname,
+  labels,
+  engineAddr,
+}: NodeOptions): DaemonSettings {
+  return {
+    stateDir: resolve(stateDir),
+    ...(hostname === undefined ? {} : { hostname }),
+    executor: typeof executor === 'string' ? executor : 'custom',
+    engineAddr: engineAddr ?? DEFAULT_ENGINE,
+    label: Object.entries(labels ?? {}).map((pair) => pair.join('=')),
+    csiPlugin: [],
+    raftTiming: 'auto',
+    gossipRelay: 'unless on loopback',
+    exec: true,
+    overlayNetworks: true,
+  };
+}
+
+function shapeProblem(given: unknown): string | undefined {
+  if (!isObject(given) || given['stateDir'] === undefined)
+    return "stateDir is missing: name a directory for the node's state";
+  const rules = new Map(Object.entries(RULES));
+  for (const [name, value] of Object.entries(given)) {
+    const [allowed, isAllowed] = rules.get(name) ?? [];
+    if (isAllowed === undefined) return `there is no option ${name}, only ${[...rules.keys()].join(', ')}`;
+    if (value !== undefined && !isAllowed(value)) return `${name} must be ${allowed}`;
+  }
+  const { executor, join } = given;
+  if (isObject(join) && !hostIn(join['address'])) return "join.address must be a manager's host:port";
+  if (isObject(join) && !parses(join['token'], (text) => parseJoinToken(joinTokenIn(text)))) {
+    return 'join.token must be SWMTKN-1-…, as invite() or docker swarm join-token gives it';
+  }
+  return isObject(executor) ? executorProblem(executor) : undefined;
+}
+
+function combinationProblem(options: NodeOptions): string | undefined {
+  const { engineAddr, executor, dockerSocket } = options;
+  if (engineAddr !== undefined && executor !== 'docker') return "engineAddr is only for the executor 'docker'";
+  if (dockerSocket === undefined) return undefined;
+  if (resolve(dockerSocket) === controlSocketOf(options))
+    return 'dockerSocket and controlSocket must be different paths';
+  const isEngine = executor === 'docker' && `unix://${resolve(dockerSocket)}` === (engineAddr ?? DEFAULT_ENGINE);
+  return isEngine ? 'dockerSocket must not be the socket of the engine itself' : undefined;
+}
+
+function isText(value: unknown): value is string {
+  return typeof value === 'string' && value !== '';
+}
+
+function areLabels(value: unknown): boolean {
+  const isKey = (key: string): boolean => /^[^=]+$/.test(key) && !key.startsWith(ABILITY_LABEL_PREFIX);
+  return isObject(value) && Object.entries(value).every(([key, text]) => isKey(key) && typeof text === 'string');
+}
+
+function isAdvertisable(value: unknown): boolean {
+  const host = isText(value) && isIP(value) !== 0 ? value : (hostIn(value) ?? '');
+  return isIP(host) !== 0 && !isUnspecifiedHost(host);
+}
+
+/** The host of `host:port`; undefined for anything else. */
+function hostIn(value: unknown): string | undefined {
+  return isText(value) && parses(value, splitHostPort) ? splitHostPort(value).host : undefined;
+}
+
+function parses(value: unknown, parse: (text: string) => unknown): boolean {
+  if (!isText(value)) return false;
+  try {
+    parse(value);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,190 @@
+// Real nodes in the test's process, on loopback.
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+
+import { DAY_MS } from '../base/index.js';
+import { connect } from '../client/index.js';
+import { DockerClient } from '../platform/index.js';
+import { ClientError, inProcessExecutor, startNode, type EmbeddedNode, type NodeOptions } from './index.js';
+
+const PATIENTLY = { timeout: 60_000 };
+const TOKEN = `SWMTKN-1-${'0'.repeat(50)}-${'0'.repeat(25)}`;
+
+const root = mkdtempSync(`${tmpdir()}/embed-`);
+afterAll(() => rmSync(root, { recursive: true }));
+
+function newDirectory(): string {
+  return mkdtempSync(`${root}/n`);
+}
+
+function start(options: Partial<NodeOptions> = {}): Promise<EmbeddedNode> {
+  const executor = inProcessExecutor((task, signal) => task.sleep(DAY_MS, signal));
+  return startNode({ stateDir: newDirectory(), executor, ...options });
+}
+
+async function refusalOf(options: unknown): Promise<string> {
+  const error: unknown = await start(options as NodeOptions).then(
+    (node) => node.close(),
+    (thrown: unknown) => thrown,
+  );
+  expect(error).toBeInstanceOf(ClientError);
+  return (error as ClientError).message;
+}
+
+async function takenPort(): Promise<number> {
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+describe('an embedded node', () => {
+  it('creates a swarm, which another joins, and in which that one is promoted and demoted', async () => {
+    await using manager = await start({ hostname: 'one' });
+    await using other = await start({ hostname: 'two', labels: { rack: 'r=2' }, join: manager.invite() });
+    expect([manager.role, other.role, other.status.state]).toEqual(['manager', 'worker', 'active']);
+    await expect(other.client.nodes.list()).rejects.toThrow('this node is a worker');
+    expect(() => other.invite()).toThrow('this node is a worker');
+
+    await manager.client.services.create({ name: 'web', task: { container: { image: 'web' } }, global: {} });
+    await vi.waitUntil(async () => (await manager.client.services.status('web')).runningTasks === 2, PATIENTLY);
+    expect((await manager.client.nodes.get('two')).description?.engine?.labels).toMatchObject({ rack: 'r=2' });
+
+    await manager.client.nodes.update(other.id, (spec) => ({ ...spec, desiredRole: 'manager' }));
+    await vi.waitUntil(() => other.role === 'manager', PATIENTLY);
+    expect((await other.client.nodes.list({ role: 'manager' })).length).toBe(2);
+    await vi.waitFor(
+      () => manager.client.nodes.update(other.id, (spec) => ({ ...spec, desiredRole: 'worker' })),
+      PATIENTLY,
+    );
+    await vi.waitUntil(() => other.role === 'worker', PATIENTLY);
+  });
+
+  it('resumes with its identity, its address and its state, and moves when the options say so', async () => {
+    const stateDir = newDirectory();
+    const first = await start({ stateDir });
+    await first.client.configs.create({ name: 'kept', data: 'x' });
+    const { id } = first;
+    const invitation = first.invite('manager');
+    await first.close();
+    expect(first.status.state).toBe('inactive');
+
+    const second = await start({ stateDir });
+    expect([second.id, second.invite('manager'), (await second.client.configs.list()).length]).toEqual([
+      id,
+      invitation,
+      1,
+    ]);
+    await second.close();
+
+    await using moved = await start({ stateDir, listen: '127.0.0.1:0', advertise: '127.0.0.1:1' });
+    expect(moved.invite().address).toBe('127.0.0.1:1');
+  });
+
+  it('serves swarmctl and, if asked, the docker command', async () => {
+    const dockerSocket = `${newDirectory()}/docker.sock`;
+    await using node = await start({ dockerSocket });
+    using client = await connect({ socket: node.controlSocket });
+    expect(await client.nodes.list()).toMatchObject([{ id: node.id }]);
+    const docker = new DockerClient(`unix://${dockerSocket}`);
+    onTestFinished(() => docker.close());
+    expect(await docker.json({ method: 'GET', path: '/nodes' }, AbortSignal.timeout(60_000))).toMatchObject([
+      { ID: node.id },
+    ]);
+  });
+
+  it('needs its key once it is locked, and continues alone when it is forced to', async () => {
+    const stateDir = newDirectory();
+    const first = await start({ stateDir });
+    await first.client.cluster.update((spec) => ({ ...spec, encryptionConfig: { autoLockManagers: true } }));
+    const unlockKey = await first.client.cluster.unlockKey();
+    const lost = await start({ join: first.invite('manager') });
+    await Promise.all([lost.close(), first.close()]);
+    expect(await refusalOf({ stateDir })).toMatch(/^unlockKey is missing/);
+    expect(await refusalOf({ stateDir, unlockKey: `SWMKEY-1-${'A'.repeat(43)}` })).toMatch(
+      /^unlockKey does not unlock/,
+    );
+    await using alone = await start({ stateDir, unlockKey, forceNewCluster: true });
+    expect(await alone.client.configs.create({ name: 'written', data: 'x' })).toMatchObject({
+      spec: { name: 'written' },
+    });
+  });
+
+  it('logs through the logger of its caller, even if that throws', async () => {
+    const messages: string[] = [];
+    const write = (_fields: unknown, message: string): never => {
+      messages.push(message);
+      throw new Error('the log is full');
+    };
+    await using node = await start({ logger: { debug: write, info: write, warn: write, error: write } });
+    expect([node.status.state, messages]).toEqual(['active', expect.arrayContaining(['created a new cluster'])]);
+  });
+
+  it('gives up its start, or closes, when its signal aborts', async () => {
+    const stateDir = newDirectory();
+    const silent = createServer(() => joining.abort(new Error('enough'))).listen(0, '127.0.0.1');
+    onTestFinished(() => void silent.close());
+    await once(silent, 'listening');
+    const joining = new AbortController();
+    const join = { address: `127.0.0.1:${(silent.address() as AddressInfo).port}`, token: TOKEN };
+    await expect(start({ stateDir, join, signal: joining.signal })).rejects.toThrow('enough');
+
+    const later = new AbortController();
+    const node = await start({ stateDir, signal: later.signal });
+    later.abort();
+    await vi.waitUntil(() => node.status.state === 'inactive', PATIENTLY);
+    await node.close();
+  });
+
+  it('says why it cannot start, and leaves the directory usable', async () => {
+    const stateDir = newDirectory();
+    const address = `127.0.0.1:${await takenPort()}`;
+    expect(await refusalOf({ stateDir, listen: address })).toMatch(/^listen: .*choose another address$/);
+    expect(await refusalOf({ stateDir, join: { address, token: TOKEN } })).toMatch(
+      `join: cannot join the swarm at ${address}: `,
+    );
+    expect(await refusalOf({ stateDir, dockerSocket: '/dev/null/docker.sock' })).toMatch(/^dockerSocket: /);
+    expect(await refusalOf({ stateDir, forceNewCluster: true })).toMatch(/^forceNewCluster: .* holds no node/);
+
+    await using node = await start({ stateDir });
+    expect(await refusalOf({ stateDir })).toMatch(/^stateDir: .* is in use/);
+    expect(await refusalOf({ join: { ...node.invite(), token: TOKEN } })).toMatch(/^join: /);
+    expect(await node.client.nodes.list()).toHaveLength(1);
+
+    const plain = newDirectory();
+    mkdirSync(`${plain}/certificates`);
+    writeFileSync(`${plain}/file`, '');
+    expect(await refusalOf({ stateDir: plain })).toMatch(/^stateDir: .* holds the node of a swarmd/);
+    expect(await refusalOf({ stateDir: `${plain}/file/below` })).toMatch(/^stateDir: /);
+  });
+
+  it.each<readonly [object, string]>([
+    [{ stateDir: undefined }, 'stateDir is missing'],
+    [{ stateDir: '' }, 'stateDir must be a path'],
+    [{ joinAddr: 'a:1' }, 'there is no option joinAddr, only stateDir, executor, join,'],
+    [{ executor: 'podman' }, "executor must be 'process', 'docker', or an object"],
+    [{ executor: { start() {}, stop() {} } }, 'executor.wait must be a function'],
+    [{ executor: { start() {}, wait() {}, stop() {}, timeoutMs: 0 } }, 'executor.timeoutMs must be a number above 0'],
+    [{ join: 'a:1' }, 'join must be { address, token }'],
+    [{ join: { address: 'a', token: TOKEN } }, "join.address must be a manager's host:port"],
+    [{ join: { address: 'a:1', token: 'secret' } }, 'join.token must be SWMTKN-1-…'],
+    [{ listen: 2377 }, 'listen must be IP:port'],
+    [{ advertise: '0.0.0.0' }, 'advertise must be an IP address'],
+    [{ labels: { rack: 1 } }, 'labels must be an object of texts'],
+    [{ controlSocket: `/${'s'.repeat(107)}` }, 'choose another with controlSocket'],
+    [{ dockerSocket: 'unix:///docker.sock' }, 'dockerSocket must be a path'],
+    [{ dockerSocket: 'same', controlSocket: './same' }, 'dockerSocket and controlSocket must be different'],
+    [{ engineAddr: 'unix:///engine.sock' }, "engineAddr is only for the executor 'docker'"],
+    [{ unlockKey: 'secret' }, 'unlockKey must be SWMKEY-1-…'],
+    [{ logger: { info() {} } }, 'logger must be an object with the functions'],
+  ])('refuses %j by name, before it writes anything', async (options, text) => {
+    const stateDir = newDirectory();
+    const message = await refusalOf({ stateDir, ...options });
+    expect(message).toContain(text);
+    expect([message.includes('secret'), readdirSync(stateDir)]).toEqual([false, []]);
+  });
+});
