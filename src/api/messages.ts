@@ -31,6 +31,7 @@ export * as netextra from './gen/docker/engine/netextra/extra_pb.js';
 export * as raftpb from './gen/raftpb/raft_pb.js';
 export * from './gen/swarmkit/v1/copies_pb.js';
 export * from './gen/swarmkit/v1/data_loss_pb.js';
+export * from './gen/swarmkit/v1/spread_volumes_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
 export * from './gen/swarmkit/v1/old_copies_pb.js';
 export * from './gen/swarmkit/v1/deployments_pb.js';

@@ -53,7 +53,9 @@ export function planOf(plan: StackPlan, messages: readonly string[], view: PlanV
       name,
       action: PlannedStep_Action[action].toLowerCase() as PlanStep['action'],
     })),
-    warnings: [...new Set([...warnings, ...messages])],
+    warnings: [
+      ...new Set([...warnings, ...steps.flatMap(({ losses }) => losses.map(({ text }) => text)), ...messages]),
+    ],
     text: deployPlanText(steps, view.spared, view.files),
   };
 }

@@ -45,6 +45,7 @@ const CALLERS = [
   'src/manager/control-api/service-references.ts',
   'src/manager/control-api/service-update.ts',
   'src/manager/control-api/service.ts',
+  'src/manager/orchestrator/replicated-orchestrator.ts',
   'src/manager/orchestrator/task.ts',
   'src/manager/scheduler/affinities.ts',
   'src/manager/scheduler/node-info.ts',

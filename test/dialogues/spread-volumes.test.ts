@@ -67,7 +67,8 @@ describe('a Compose service without the label for data', () => {
     await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
     const plan = await dialogue.answer('service plan shop_kv --replicas 3');
     for (const node of ['w1', 'w2', 'w3'].filter((name) => name !== places()[1])) expect(plan).toContain(node);
-    await run('service scale shop_kv=3');
+    await dialogue.answer('service scale shop_kv=3');
+    await run();
     expect(new Set(Object.values(places()))).toEqual(new Set(['w1', 'w2', 'w3']));
     expect(recorded()).toEqual([]);
   });
@@ -81,6 +82,25 @@ describe('a Compose service without the label for data', () => {
     expect(dialogue.world.store.view(dataRecords)).toMatchObject([
       { volume: 'kv', hostname: Object.values(before)[0] },
     ]);
+  });
+
+  it.each([
+    ['has ended before', ['fail shop_kv.1']],
+    ['has a new leader', ['change-leader']],
+    ['had to leave its node', ['node drain FIRST', 'node activate FIRST']],
+    ['was scaled to zero', ['service scale shop_kv=0']],
+  ])('returns to the copy of its first replica, even if that %s', async (_what, commands) => {
+    await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
+    const first = places()[1] ?? '';
+    for (const command of ['service scale shop_kv=2', ...commands, 'service scale shop_kv=1']) {
+      await dialogue.answer(command.replace('FIRST', first));
+      await run('advance 1m');
+    }
+    expect(Object.values(places())).toEqual([first]);
+    const [record] = dialogue.world.store.view(dataRecords);
+    expect(record?.hostname).toBe(first);
+    expect(record?.formerCopies.map(({ hostname }) => hostname)).not.toContain(first);
+    expect(record?.formerCopies).not.toEqual([]);
   });
 
   it('keeps a record that the user has made', async () => {

@@ -2,6 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';
 
 import { NodeSchema, ServiceSchema, TaskSchema, TaskState, timestampFromMs, type Task } from '../../api/index.js';
+import { DATA_KEEP_LABEL } from '../../specs/labels.js';
 import { planReplicated } from './replicated-plan.js';
 import { RestartHistory } from './restart-history.js';
 
@@ -92,9 +93,16 @@ it('evens out the spread with those that do not run yet', () => {
   expect(kept(2, tasks, { spread: ['zone'] })).toEqual([1, 3]);
 });
 
-it('keeps the low numbers of those that work, if each has a volume of its own', () => {
+it('keeps the low numbers, even of those that do not work, if each has a volume of its own', () => {
   const how = { source: 'db-{{.Task.Slot}}', spread: ['zone'] };
   expect(kept(2, onNodes('a', 'a', 'b').reverse(), how)).toEqual([1, 2]);
   expect(kept(1, [task(1, 'a', FAILED), ...onNodes('a', 'b')], how)).toEqual([1]);
-  expect(kept(1, [...crashing(1, 'a'), task(2, 'a'), task(3, 'b')], how)).toEqual([2]);
+  expect(kept(1, [...crashing(1, 'a'), task(2, 'a'), task(3, 'b')], how)).toEqual([1]);
+  expect(kept(2, [task(1, '', PENDING), task(2, 'a'), task(3, 'b')], how)).toEqual([1, 2]);
+});
+
+it("keeps the replica that has the volume of its image's VOLUME, even if it crashes", () => {
+  const mounts = [{ source: 'a'.repeat(64), volumeOptions: { labels: { [DATA_KEEP_LABEL]: 'true' } } }];
+  const { spec } = create(TaskSchema, { spec: { runtime: { case: 'container', value: { image: 'web:1', mounts } } } });
+  expect(kept(1, [...crashing(1, 'a').map((one) => ({ ...one, spec })), task(2, 'b')])).toEqual([1]);
 });

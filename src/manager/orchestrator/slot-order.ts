@@ -1,4 +1,5 @@
 import { containerOfSpec, hasEnded, statusMs, type Node, type Service, type Task } from '../../api/index.js';
+import { keptMountsOf } from '../../specs/kept-mounts.js';
 import { hasEndedItself, THRESHOLDS, uptimeMs } from '../../specs/replicas.js';
 import { spreadsOf, spreadValue } from '../../specs/spreads.js';
 import { sameProgram } from '../../specs/task-dirty.js';
@@ -15,6 +16,11 @@ export interface ScaledService {
   readonly tasks: readonly Task[];
   readonly nodeOf: (nodeId: string) => Node | undefined;
   readonly nowMs: number;
+  /**
+   * If each node has its own copy of the service's volumes: the node with the first copy. `isHome` means that a single
+   * replica has to run there.
+   */
+  readonly firstNode?: () => { readonly nodeId: string; readonly isHome: boolean } | undefined;
 }
 
 interface Replica {
@@ -23,6 +29,7 @@ interface Replica {
   readonly condition: number;
   /** Its earlier tasks that ran the same program, and ended by themselves. */
   readonly ends: number;
+  readonly hasFirstCopy: boolean;
 }
 
 /** Names the part of the swarm in which a replica runs, such as its zone or its node. */
@@ -30,25 +37,32 @@ type Level = (replica: Replica) => string;
 
 /**
  * Slots in the order in which scaling down keeps them. Those that work come first. Among equals, the order keeps the
- * service spread by its placement preferences, and then over the nodes. If each slot has a volume of its own, the low
- * numbers stay instead, as in a StatefulSet of Kubernetes: a new service starts on the volumes of these numbers.
+ * service spread by its placement preferences, and then over the nodes. The replica on the home of the service's
+ * volumes stays in any case, because it has their files.
+ *
+ * If each slot has a volume of its own, the low numbers stay instead, even if they do not work. It is so in a StatefulSet
+ * of Kubernetes too. A new service starts on the volumes of these numbers, and their backup jobs remain.
  */
 export function inOrderOfKeeping(slots: Iterable<Slot>, scaled: ScaledService): readonly Slot[] {
   const { service, tasks, nodeOf, nowMs } = scaled;
   const ended = Map.groupBy(tasks.filter(hasEndedItself), (task) => task.slot);
-  const replicas = [...slots].map((slot) => replicaOf(slot, ended.get(slot[0].slot) ?? [], nowMs));
-  if (hasVolumeForEachSlot(service)) {
-    return replicas.sort((a, b) => a.condition - b.condition || byNumber(a, b)).map(({ slot }) => slot);
-  }
+  const first = scaled.firstNode?.();
+  const replicas = [...slots]
+    .map((slot) => replicaOf(slot, ended.get(slot[0].slot) ?? [], nowMs))
+    .map((replica) => ({ ...replica, hasFirstCopy: replica.nodeId === first?.nodeId }));
+  if (hasVolumeForEachSlot(service)) return replicas.sort(byNumber).map(({ slot }) => slot);
   const preferences = spreadsOf(service.spec?.task).map(
     (spread): Level =>
       ({ nodeId }) =>
         spreadValue(nodeOf(nodeId), spread),
   );
-  return inTurns(replicas, [...preferences, ({ nodeId }) => nodeId]).map(({ slot }) => slot);
+  const ordered = inTurns(replicas, [...preferences, ({ nodeId }) => nodeId]);
+  const atHome = ordered.find(({ slot, hasFirstCopy }) => (hasFirstCopy && first?.isHome) || slot.some(hasKeptVolume));
+  const kept = atHome === undefined ? ordered : [atHome, ...ordered.filter((replica) => replica !== atHome)];
+  return kept.map(({ slot }) => slot);
 }
 
-function replicaOf(slot: Slot, ended: readonly Task[], nowMs: number): Replica {
+function replicaOf(slot: Slot, ended: readonly Task[], nowMs: number): Omit<Replica, 'hasFirstCopy'> {
   const task = slot.find(isUp) ?? slot[0];
   const ends = ended.filter(({ spec }) => sameProgram(spec, task.spec));
   return { slot, nodeId: task.nodeId, condition: conditionOf(slot, task, ends, nowMs), ends: ends.length };
@@ -77,6 +91,7 @@ function inTurns(replicas: readonly Replica[], levels: readonly Level[]): readon
     (a, b) =>
       a.replica.condition - b.replica.condition ||
       a.turn - b.turn ||
+      Number(b.replica.hasFirstCopy) - Number(a.replica.hasFirstCopy) ||
       a.replica.ends - b.replica.ends ||
       byNumber(a.replica, b.replica),
   );
@@ -85,6 +100,11 @@ function inTurns(replicas: readonly Replica[], levels: readonly Level[]): readon
 
 function byNumber(left: Replica, right: Replica): number {
   return Number(left.slot[0].slot - right.slot[0].slot);
+}
+
+/** Whether the task still has the volume of its image's `VOLUME` that the service kept while it had one replica. */
+function hasKeptVolume({ spec }: Task): boolean {
+  return keptMountsOf(spec).length > 0;
 }
 
 function hasVolumeForEachSlot({ spec }: Service): boolean {

@@ -12,7 +12,7 @@ import {
 } from '../../api/index.js';
 import { containBug, type Random, type Supervisor } from '../../base/index.js';
 import { claimData, DataPlaces } from '../../features/data/model/data-places.js';
-import { DATA_KIND, localVolumeSources, mountsLocalVolumes } from '../../features/data/model/index.js';
+import { DATA_KIND, localVolumeSources, mountsLocalVolumes, SPREAD_KIND } from '../../features/data/model/index.js';
 import { GroupPlaces } from '../../features/groups/model/group-places.js';
 import type { Group } from '../../features/groups/model/group.js';
 import { MemberPlaces } from '../../features/groups/model/member-places.js';
@@ -24,7 +24,7 @@ import type { NodeInfo } from './node-info.js';
 import { requirementsOf, type Mate, type Requirements } from './requirements.js';
 
 /** The kinds of resources that {@link Affinities} reads. */
-export const RECORD_KINDS = [DATA_KIND, DEPLOYMENT_KIND];
+export const RECORD_KINDS = [DATA_KIND, SPREAD_KIND, DEPLOYMENT_KIND];
 
 type Change = ObjectEvent & { readonly table: 'service' | 'resource' };
 type Affinity = Pick<Requirements, 'data' | 'group' | 'mates' | 'fellows'>;

@@ -9,7 +9,7 @@ import {
 import type { ClusterState } from './cluster-state.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
-import type { NodeInfo } from './node-info.js';
+import { FAILURES_MAX, type NodeInfo } from './node-info.js';
 import type { RefusedGroup } from './refused-tasks.js';
 import { requestKey, type Requirements } from './requirements.js';
 
@@ -64,7 +64,11 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
   const restarted = state.hasStandbys ? wanted.flatMap((task) => assignAsBefore(state, task) ?? []) : [];
   if (restarted.length > 0) yield { decisions: restarted, effort: restarted.length * EFFORT_PER_TASK };
   const placed = new Set(restarted.map(({ task }) => task));
-  const others = wanted.filter((task) => task.nodeId === '' && !placed.has(task));
+  const unplaced = wanted.filter((task) => task.nodeId === '' && !placed.has(task));
+  const returning = assignToCopies(state, unplaced, context);
+  if (returning.length > 0) yield { decisions: returning, effort: returning.length * EFFORT_PER_TASK };
+  for (const { task } of returning) placed.add(task);
+  const others = unplaced.filter((task) => !placed.has(task));
   for (const group of refused) if (group.nodeId !== '') yield* confirmAgain(state, group);
   yield* inChunks(own, (task) => confirm(state, task));
   for (const { nodeId, tasks: group, error } of refused) {
@@ -175,6 +179,30 @@ function* placeGroup(
 function assignAsBefore(state: ClusterState, task: Task): Assignment | undefined {
   const nodeId = task.nodeId === '' ? state.standbyFor(task)?.standby?.lastNodeId : undefined;
   return nodeId === undefined ? undefined : assignInPlace(state, task, state.pipeline(task), CHOSEN, nodeId);
+}
+
+/**
+ * Gives replicas that have their own copy of a volume on each node the nodes that have such a copy. Each gets the node of
+ * its slot's last task if it can. Those that are left then get the copies that no replica uses.
+ */
+function assignToCopies(state: ClusterState, tasks: readonly Task[], { nowMs }: PlacingContext): readonly Assignment[] {
+  const { data } = state.affinities;
+  const replicas = tasks.filter((task) => data.nodesWithCopies(task).length > 0);
+  const toUnusedCopy = (task: Task, nodeIds: readonly string[]) => {
+    const pipeline = state.pipeline(task);
+    const suits = (info: NodeInfo): boolean =>
+      info.activeTasksOf(task.serviceId) === 0 &&
+      info.recentFailures(task, nowMs) < FAILURES_MAX &&
+      pipeline.passes(info);
+    return state.inPlaceOf([task], () => {
+      const info = nodeIds.flatMap((id) => state.node(id) ?? []).find(suits);
+      return info === undefined ? [] : assign(state, task, info, pipeline.required, CHOSEN);
+    });
+  };
+  const asBefore = replicas.flatMap((task) => toUnusedCopy(task, [state.homes.of(task) ?? '']));
+  const placed = new Set(asBefore.map(({ task }) => task));
+  const others = replicas.filter((task) => !placed.has(task));
+  return [...asBefore, ...others.flatMap((task) => toUnusedCopy(task, data.nodesWithCopies(task)))];
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   mkdtempSync,
   openSync,
   readdirSync,
+  realpathSync,
   rmSync,
   statSync,
   unlinkSync,
@@ -66,6 +67,7 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
         return path;
       },
       exists: existsSync,
+      realPath: (path) => (existsSync(path) ? realpathSync(path) : path),
       filesAt,
       treeAt,
       trackedIn,

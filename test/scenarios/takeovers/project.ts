@@ -74,7 +74,7 @@ export function checkoutOf({ tag = '1', conf = [], hasExtra = false }: Variant =
 }
 
 /** What `docker compose config` prints. Without a directory, it leaves the paths relative. */
-export function printed({ services, volumes }: ComposeFile, name: string, directory?: string): SimProject {
+export function printed({ services, volumes, ...others }: ComposeFile, name: string, directory?: string): SimProject {
   const resolved = (service: Service): Service => ({
     ...service,
     volumes: (service.volumes ?? []).map((mount) => {
@@ -83,6 +83,7 @@ export function printed({ services, volumes }: ComposeFile, name: string, direct
     }),
   });
   return {
+    ...others,
     name,
     services: Object.fromEntries(Object.entries(services).map(([key, service]) => [key, resolved(service)])),
     volumes: Object.fromEntries(

@@ -278,9 +278,12 @@ async function send(
 ): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
   await checkLeaderKnowsAuth(session, spec);
-  const { obstacles, risks } = await checkServiceChange(session, { serviceId: service.id, spec });
+  const verdict = await checkServiceChange(session, { serviceId: service.id, spec });
   const switches = await rollbackWarnings(session, spec, service);
-  await consent.require(`Update ${nameOf(service)}?`, { obstacles, risks: [...effects, ...risks, ...switches] });
+  await consent.require(`Update ${nameOf(service)}?`, {
+    ...verdict,
+    risks: [...effects, ...verdict.risks, ...switches],
+  });
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
   return (await session.control.updateService(request, session.call)).service;
 }

@@ -1,4 +1,5 @@
 import {
+  DataLossSchema,
   PlannedStep_Action,
   PlannedStep_Cause,
   PlannedStep_Kind,
@@ -14,7 +15,7 @@ const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 
 
 export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
   const rows = inOrder(steps).map(
-    ({ kind, name, action, detail, cause, warnings, stranded, volumeSwitches, plan }) => ({
+    ({ kind, name, action, detail, cause, warnings, stranded, volumeSwitches, losses, plan }) => ({
       kind: PlannedStep_Kind[kind].toLowerCase(),
       name,
       action: PlannedStep_Action[action].toLowerCase(),
@@ -23,6 +24,7 @@ export function deployPlanJson(steps: readonly ShownStep[], files: readonly File
       ...(warnings.length === 0 ? {} : { warnings }),
       ...(stranded === 0 ? {} : { stranded }),
       ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
+      ...(losses.length === 0 ? {} : { losses: losses.map((loss) => messageJson(DataLossSchema, loss)) }),
       ...(plan === undefined ? {} : { plan: planJson(plan) }),
     }),
   );

@@ -23,11 +23,16 @@ export class Consent {
   ) {}
 
   /** Throws if there is an obstacle. Prints the risks, and at a terminal throws unless the user answers yes. */
-  async require(question: string, { obstacles, risks }: ServiceVerdict): Promise<void> {
+  async require(question: string, { obstacles, risks, losses = [] }: ServiceVerdict): Promise<void> {
     const { session, flags } = this;
     if (obstacles.length > 0) throw refusal(`nothing was changed: ${obstacles.join('. ')}`);
     const unseen = [...new Set(risks).difference(this.#accepted)];
-    await session.notes(unseen, 'swarmctl: warning: ');
+    const isLoss = (risk: string): boolean => losses.some(({ text }) => text === risk);
+    await session.notes(
+      unseen.filter((risk) => !isLoss(risk)),
+      'swarmctl: warning: ',
+    );
+    await session.report.warnOfLosses(losses);
     const asks = unseen.length > 0 && session.terminal.isInputTyped && flags.yes !== true;
     if (asks) await confirm(session, oneLine(question));
     for (const risk of unseen) this.#accepted.add(risk);

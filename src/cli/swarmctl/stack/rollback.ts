@@ -57,7 +57,8 @@ export async function rollBack(
 /** Throws if the leader would refuse it. */
 async function show(session: Session, plan: PlannedRollback, flags: RollbackFlags): Promise<void> {
   const { report } = session;
-  const { stack, target, changes, obstacle, risks } = plan;
+  const { stack, target, changes, obstacle, losses } = plan;
+  const risks = plan.risks.filter((risk) => !losses.some(({ text }) => text === risk));
   const isBrief = !report.isVerbose && flags.showValues !== true;
   await (isBrief
     ? report.print(summaryOf(plan, flags))
@@ -73,6 +74,7 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
     text,
   }));
   for (const text of isBrief ? briefWarnings(stack.name, warnings) : risks) report.warn(text);
+  await report.warnOfLosses(losses);
 }
 
 function summaryOf({ stack, target, changes }: PlannedRollback, { prune }: RollbackFlags): string {

@@ -50,6 +50,7 @@ export async function showPlan(
   }
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
+  await report.warnOfLosses(steps.flatMap(({ losses }) => losses));
 }
 
 function reshapes({ action, plan }: ShownStep): boolean {

@@ -1,10 +1,10 @@
 // The volumes that `--stack` and `--all` stand for.
-import { nameOf, stackOf, type DataVolume, type Service } from '../../../api/index.js';
+import { nameOf, stackOf, type DataVolume, type Service, type Task } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import type { Connection } from '../../connection.js';
 import { listVolumes } from '../../data/client/volumes.js';
-import { isVolumeName, mountsVolume } from '../../data/model/index.js';
+import { isPerSlot, mountsVolume, volumePattern, volumePatterns, volumesOfPattern } from '../../data/model/index.js';
 import { backedUpBy, BACKUP_LABEL, volumeMountsOf } from '../model/index.js';
 import { mountOf } from './repository.js';
 
@@ -26,7 +26,11 @@ export async function backupsOfStack(
     const remedy = `give its volumes the label ${BACKUP_LABEL}: "0 3 * * *", and deploy`;
     throw new SwarmError(Code.NOT_FOUND, `no volume of stack ${stack} has a backup job: ${remedy}`);
   }
-  return { covered, uncovered: sorted(own.flatMap(writtenVolumes).filter((volume) => !covered.includes(volume))) };
+  const serviceIds = own.flatMap((service) => (volumePatterns(service).some(isPerSlot) ? service.id : []));
+  const { tasks } =
+    serviceIds.length === 0 ? { tasks: [] } : await control.listTasks({ filters: { serviceIds } }, call);
+  const written = own.flatMap((service) => writtenVolumes(service, tasks));
+  return { covered, uncovered: sorted(written.filter((volume) => !covered.includes(volume))) };
 }
 
 /**
@@ -47,11 +51,14 @@ export async function stacksWithVolumes(
   };
 }
 
-function writtenVolumes({ spec }: Service): readonly string[] {
-  if (backedUpBy({ spec }) !== undefined) return [];
-  return volumeMountsOf(spec?.task).flatMap(({ source, readonly }) =>
-    readonly || !isVolumeName(source) ? [] : source,
-  );
+function writtenVolumes(service: Service, tasks: readonly Task[]): readonly string[] {
+  const { id, spec } = service;
+  if (backedUpBy(service) !== undefined) return [];
+  const own = tasks.filter(({ serviceId }) => serviceId === id);
+  return volumeMountsOf(spec?.task).flatMap(({ source, readonly }) => {
+    const pattern = readonly ? undefined : volumePattern(source, id, spec?.annotations);
+    return pattern === undefined ? [] : volumesOfPattern(pattern, service, own);
+  });
 }
 
 function sorted(names: readonly string[]): readonly string[] {

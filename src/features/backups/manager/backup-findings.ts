@@ -10,6 +10,7 @@ import {
 } from '../../../api/index.js';
 import { argv, HOUR_MS, remedy, type Remedy } from '../../../base/index.js';
 import { runsOf } from '../../../specs/job-kinds.js';
+import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { isPerSlot, volumeInSlot, volumePattern } from '../../data/model/index.js';
@@ -27,8 +28,10 @@ import {
   BACKUP_LABEL,
   backupFailureOf,
   backupsBy,
+  uncoveredReplicas,
   volumeMountsOf,
   type EndedBackup,
+  type UncoveredReplica,
 } from '../model/index.js';
 
 /**
@@ -57,7 +60,7 @@ interface Job {
 
 /**
  * At most one finding for each backup job, which replaces the usual findings of a cron job. Also one finding for each
- * volume that has the backup label but no job.
+ * volume that has the backup label but no job, or that lacks the job which the other replicas' volumes have.
  */
 export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const services = tx.find('service', by.all());
@@ -83,6 +86,11 @@ export function backupFindings(tx: ReadTransaction, nowMs: number): readonly Fin
     for (const { volume, schedule } of requestsOf(service)) {
       if (!covered.has(volume)) report(service, volume, missingFinding(service, volume, schedule));
       covered.add(volume);
+    }
+    const tasksOf = () => tx.find('task', by.service(service.id));
+    for (const replica of uncoveredReplicas(service, tasksOf, services).slice(0, Number(SLOTS_MAX))) {
+      if (!covered.has(replica.volume)) report(service, replica.volume, replicaFinding(service, replica));
+      covered.add(replica.volume);
     }
   }
   return findings;
@@ -182,14 +190,29 @@ function requestsOf({ id, spec }: Service): readonly { readonly volume: string; 
 }
 
 function missingFinding({ meta }: Service, volume: string, schedule: string): BackupFinding {
-  const shown = /^[\w*/,@ -]+$/.test(schedule) ? schedule : 'SCHEDULE';
   return {
     code: 'backup-missing',
     what: `volume ${volume} asks for backups, and gets none`,
     why: `only swarmctl stack deploy makes a job of the label ${BACKUP_LABEL}`,
-    ...remedy(argv`swarmctl data backup ${volume} --schedule ${shown} --secret SECRET`),
+    ...remedy(scheduleCommand(volume, schedule)),
     sinceMs: msFromTimestamp(meta?.updatedAt),
   };
+}
+
+function replicaFinding({ meta }: Service, { volume, otherJob }: UncoveredReplica): BackupFinding {
+  const schedule = otherJob.spec?.annotations?.labels[CRON_LABEL] ?? '';
+  return {
+    code: 'backup-missing',
+    what: `volume ${volume} gets no backups, unlike ${backedUpBy(otherJob)}`,
+    why: 'its service was scaled, and only swarmctl stack deploy makes a job for each replica',
+    ...remedy('set replicas in the Compose file and deploy it, or:', scheduleCommand(volume, schedule)),
+    sinceMs: msFromTimestamp(meta?.updatedAt),
+  };
+}
+
+function scheduleCommand(volume: string, schedule: string) {
+  const shown = /^[\w*/,@ -]+$/.test(schedule) ? schedule : 'SCHEDULE';
+  return argv`swarmctl data backup ${volume} --schedule ${shown} --secret SECRET`;
 }
 
 function stateOf(tx: ReadTransaction, run: Service): CronRun {

@@ -5,6 +5,7 @@ export * from './backup-tests.js';
 export * from './job-settings.js';
 export * from './labels.js';
 export * from './recovery-file.js';
+export * from './replica-backups.js';
 export * from './series.js';
 export * from './snapshots.js';
 export * from './swarm-repository.js';

@@ -27,10 +27,10 @@ import {
   type JobSettings,
 } from '../../backups/model/index.js';
 import { ENTRYPOINT } from '../../backups/model/script.js';
-import { COPY_LABEL, isPerSlot, isVolumeName, volumeInSlot, volumePattern } from '../../data/model/index.js';
+import { COPY_LABEL, isPerSlot, isVolumeName, slotsAt, volumeInSlot, volumePattern } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
 import { localVolumesOf } from '../model/mounts.js';
-import { isSpread } from '../model/placement.js';
+import { isSpread, type TasksOf } from '../model/placement.js';
 import {
   isGlobal,
   mapValues,
@@ -67,6 +67,7 @@ const SECRET_KEY = 'swarmkit-restic';
 export async function withBackups(
   { connection, machine, docker, compose }: Pick<ProjectDeps, 'connection' | 'machine' | 'docker' | 'compose'>,
   project: Project,
+  tasksOf: TasksOf,
   remarks: Remarks,
 ): Promise<Project> {
   const file = join(compose.invocation.directory, SECRET_FILE);
@@ -80,9 +81,10 @@ export async function withBackups(
     const bytes = isWanted && (await read(file));
     const cut = bytes ? cutPasswordIn(bytes) : undefined;
     if (cut !== undefined) remarks.note('misread-file', SECRET_FILE, cut);
-    return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks);
+    return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks, tasksOf);
   }
-  return withBackupJobs(project, isWanted ? await storedRepository(connection, project.name) : undefined, remarks);
+  const stored = isWanted ? await storedRepository(connection, project.name) : undefined;
+  return withBackupJobs(project, stored, remarks, tasksOf);
 }
 
 /**
@@ -108,7 +110,12 @@ async function storedRepository(
  * @param secret the secret with restic.env, `'swarm'` for the repository of the whole swarm, or undefined if there is
  * no repository.
  */
-export function withBackupJobs(project: Project, secret: Payload | 'swarm' | undefined, remarks: Remarks): Project {
+export function withBackupJobs(
+  project: Project,
+  secret: Payload | 'swarm' | undefined,
+  remarks: Remarks,
+  tasksOf: TasksOf = () => [],
+): Project {
   const jobs: Record<string, ProjectService> = {};
   const services = { ...project.services };
   const volumes = { ...project.volumes };
@@ -122,7 +129,7 @@ export function withBackupJobs(project: Project, secret: Payload | 'swarm' | und
       const remedy = `write RESTIC_REPOSITORY and RESTIC_PASSWORD into ${SECRET_FILE}, and give it to the whole swarm with ${commandLine(argv`swarmctl cluster backup --to restic.env --recovery-file FILE`)}. For this stack alone, put it beside the Compose file, or create the secret ${project.name}-restic from it`;
       remarks.refuse(`volumes.${key}.labels`, `its backups need a repository: ${remedy}`);
     }
-    for (const [ownKey, ownName] of slotVolumesOf({ project, key, volume }) ?? [[key, volume.name]]) {
+    for (const [ownKey, ownName] of slotVolumesOf({ project, key, volume }, tasksOf) ?? [[key, volume.name]]) {
       const name = serviceNameFor(ownKey, 'backup');
       const isTaken = name in jobs || (ownKey !== key && (ownKey in volumes || name in services));
       checkJob({ name, service: base ?? { scale: 0 }, project }, isTaken, remarks);
@@ -160,7 +167,10 @@ function usersOf({ project, key }: Candidate): readonly NamedService[] {
  * and `shop_kv-1`. Returns undefined for other volumes, and if the names cannot be derived from the Compose file: a
  * global service mounts the volume, the name has the service's id, or it differs between services.
  */
-function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, name: string])[] | undefined {
+function slotVolumesOf(
+  candidate: Candidate,
+  tasksOf: TasksOf,
+): readonly (readonly [key: string, name: string])[] | undefined {
   const { project, key, volume } = candidate;
   const users = usersOf(candidate);
   const patterns = users.map(({ name, service }) => {
@@ -170,9 +180,8 @@ function slotVolumesOf(candidate: Candidate): readonly (readonly [key: string, n
   });
   const [pattern] = patterns;
   if (pattern === undefined || !isPerSlot(pattern) || patterns.some((other) => other !== pattern)) return undefined;
-  const replicas = Math.max(...users.map(({ service }) => replicasOf(service)));
-  const slots = Array.from({ length: replicas }, (_, index) => BigInt(index + 1));
-  return slots.map((slot) => [`${key}-${slot}`, volumeInSlot(pattern, slot)]);
+  const slots = new Set(users.flatMap((user) => slotsAt(replicasOf(user.service), tasksOf(user))));
+  return [...slots].map((slot) => [`${key}-${slot}`, volumeInSlot(pattern, slot)]);
 }
 
 /**
@@ -206,7 +215,7 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
   const testProblem = testScheduleProblem(test);
   if (testProblem !== undefined) remarks.refuse(labelKey(BACKUP_TEST_LABEL), testProblem);
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
-  const isForEachSlot = slotVolumesOf(candidate) !== undefined;
+  const isForEachSlot = slotVolumesOf(candidate, () => []) !== undefined;
   if (!isVolumeName(name) && !isForEachSlot) {
     const remedy = 'remove the label, and give each its job with swarmctl data backup VOLUME --schedule';
     remarks.refuse(labelKey(BACKUP_LABEL), `${name} stands for several volumes: ${remedy}`);

@@ -1,4 +1,4 @@
-import { delimiter, dirname, join, resolve } from 'node:path';
+import { delimiter, dirname, join, relative, resolve } from 'node:path';
 import { valueMask, type StackVariable } from '../../../api/index.js';
 import { decodeText, invalid } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
@@ -254,7 +254,7 @@ export class ComposeCli {
     const project = withSwarmNames(await this.#withStoredBraces(printed), remarks);
     return {
       ...project,
-      services: await this.#withHostPathRules(project.services),
+      services: await this.#withHostPathRules(this.#withOneProjectPath(project.services)),
       secrets: await this.#withFiles('secrets', mountedPayloads(printed, 'secrets'), remarks, raw.secrets),
       configs: await this.#withFiles('configs', mountedPayloads(printed, 'configs'), remarks),
     };
@@ -502,6 +502,24 @@ export class ComposeCli {
   async #call(flags: readonly string[], words: readonly string[], options: RunOptions): Promise<DockerResult> {
     const args = ['compose', ...flags, ...(await this.#variableFlags()), ...words];
     return this.deps.docker.run(args, options, this.deps.connection.signal);
+  }
+
+  /**
+   * A Compose file may mount the project's files by their real path, although the shell has reached the project through
+   * a symbolic link. Such sources get the shell's path, so that they count as the project's files either way.
+   */
+  #withOneProjectPath(services: Named<ProjectService>): Named<ProjectService> {
+    const { directory } = this.invocation;
+    const real = this.deps.docker.realPath?.(directory) ?? directory;
+    if (real === directory) return services;
+    const inProject = (mount: Mount): Mount => {
+      const { type, source = '' } = mount;
+      const hasRealPath = type === 'bind' && isWithin(source, real) && !isWithin(source, directory);
+      return hasRealPath ? { ...mount, source: join(directory, relative(real, source)) } : mount;
+    };
+    return mapValues(services, (service) =>
+      service.volumes === undefined ? service : { ...service, volumes: service.volumes.map(inProject) },
+    );
   }
 
   /**

@@ -2,7 +2,10 @@ import {
   isSwarmImage,
   nameOf,
   PlannedStep_Action,
+  PlannedStep_Kind,
   stackOf,
+  type DataLoss,
+  type PlannedStep,
   type Service,
   type StackItem,
   type StackPlan,
@@ -200,7 +203,7 @@ async function agreeOn(
   { built, isFirst, review }: { readonly built: BuiltImages; readonly isFirst: boolean; readonly review: Review },
 ): Promise<Agreed> {
   const { report, docker } = deps;
-  const { project, flags, deployTarget, claims, directories, conflict, opened } = translated;
+  const { project, flags, deployTarget, directories, conflict, opened } = translated;
   if (conflict !== undefined) throw refusal(conflict);
   const finder = new ImageFinder(deps, translated, { ...flags, built: namesOf(built), isPlan: false });
   const images = deliverableOf(built);
@@ -227,11 +230,19 @@ async function agreeOn(
     await fetchImages(deps, translated, items, planned.plan);
     await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
   }
-  const byNode = [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')];
-  return {
-    planned,
-    claims: byNode.map(([nodeId, volumes]) => ({ volumes, nodeId, node: deployTarget.hostnames.get(nodeId) ?? '' })),
-  };
+  return { planned, claims: claimsByNode(translated) };
+}
+
+function claimsByNode({ claims, spreadClaims, deployTarget }: Prepared): NonNullable<Agreed['claims']> {
+  return [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')].map(([nodeId, volumes]) => ({
+    volumes,
+    nodeId,
+    node: deployTarget.hostnames.get(nodeId) ?? '',
+    spread: volumes.flatMap((volume) => {
+      const otherNodeIds = spreadClaims.get(volume);
+      return otherNodeIds === undefined ? [] : { volume, otherNodeIds: [...otherNodeIds] };
+    }),
+  }));
 }
 
 /** For a first deployment, reports where each volume's data come from, and what a takeover changes. */
@@ -321,6 +332,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
     steps = steps.filter(({ action, reason }) => action !== PlannedStep_Action.KEEP || reason !== '');
   }
+  steps = withLosses(steps, translated.losses);
   const replaced = new Set([
     ...specs.map((spec) => nameOf({ spec })),
     ...steps.flatMap(({ action, name }) => (action === PlannedStep_Action.REMOVE ? name : [])),
@@ -340,6 +352,14 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       ...[...losses, ...unshared].map((text) => `warning: ${text}`),
     ],
   };
+}
+
+/** Adds the losses that only the client has found to the plan's last service, unless the leader has named them too. */
+function withLosses(steps: PlannedStep[], found: readonly DataLoss[]): PlannedStep[] {
+  const known = steps.flatMap(({ losses }) => losses);
+  const added = found.filter((loss) => !known.some((one) => one.name === loss.name && one.hostname === loss.hostname));
+  const last = steps.findLast(({ kind }) => kind === PlannedStep_Kind.SERVICE);
+  return steps.map((step) => (step === last ? { ...step, losses: [...step.losses, ...added] } : step));
 }
 
 function viewOf({ project, spared, flags, folders, opened, file }: TranslatedProject): PlanView {

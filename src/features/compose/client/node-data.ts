@@ -1,28 +1,35 @@
 import { create, NodeInventorySchema } from '../../../api/index.js';
 import { Code, isSwarmError, shellWord } from '../../../base/index.js';
+import { listCopies } from '../../data/client/copies.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { engineVolumeOf } from '../../inventory/model/index.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import type { WithFolders } from '../model/folders.js';
+import { noteFormerVolumes } from '../model/former-names.js';
 import {
   checkExpected,
   conflictingProjects,
   VolumeHolders,
   volumesToClaim,
+  type Claims,
   type EngineInventory,
 } from '../model/local-data.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
+import {
+  isUnknownSlotVolume,
+  newSlotVolumes,
+  recordedVolumesOf,
+  type RecordedVolume,
+} from '../model/recorded-volumes.js';
 import type { Remarks } from '../model/remarks.js';
 import { swarmName } from '../model/swarm-names.js';
 import type { ProjectDeps } from './compose-cli.js';
 
 /** Which nodes have the project's volumes, and what follows from that for the deployment. */
-export interface NodeData {
+export interface NodeData extends Claims {
   readonly holders: VolumeHolders;
-  /** The volumes that the deployment assigns to a node before any task starts, each with the id of that node. */
-  readonly claims: ReadonlyMap<string, string>;
   /**
    * An error text if a Compose project that still runs uses the stack's volumes or networks, which prevents the
    * deployment. Otherwise undefined.
@@ -42,9 +49,12 @@ export async function findData(
   const users = new VolumeUsers(deployTarget.services);
   const needsSearch = (name: string): boolean =>
     users.of(name).length === 0 || expected.some(({ volume }) => volume === name);
-  const volumes = Object.values(project.volumes ?? {}).flatMap(({ name }) =>
-    isVolumeName(name) && needsSearch(name) ? name : [],
-  );
+  const recorded = recordedVolumesOf(project, deployTarget);
+  const names = new Set([...Object.values(project.volumes ?? {}), ...recorded].map(({ name }) => name));
+  const volumes = [
+    ...[...names].filter((name) => isVolumeName(name) && needsSearch(name)),
+    ...(await slotVolumesToSearch(connection, recorded, deployTarget)),
+  ];
   const [own, asked] = await Promise.all([
     isAdmin ? inventoryOf(deps) : undefined,
     volumes.length === 0 ? [] : listInventory(connection, { volumes, compose: isAdmin }).catch(unlessDenied),
@@ -62,13 +72,16 @@ export async function findData(
     const isFirst = containersOfStack(project.name, deployTarget).length === 0;
     for (const name of isFirst ? volumes.filter((one) => holders.of(one).length > 0) : [])
       remarks.refuse('--preview', `a node has the volume ${name} already: choose another name for the preview`);
-    return { holders, claims: new Map(), conflict: undefined };
+    return { holders, claims: new Map(), spreadClaims: new Map(), conflict: undefined };
   }
   const mayHaveRun = nodes.some((node) =>
     node.volumes.some(({ name, key }) => (project.volumes?.[key]?.name ?? name) !== name),
   );
   const usualName = mayHaveRun && deployTarget.adopted === undefined ? await compose.usualName() : project.name;
-  const claims = volumesToClaim(project, deployTarget, { holders, usualName, isAdmin }, remarks);
+  const { claims, spreadClaims } = volumesToClaim(project, deployTarget, { holders, usualName, isAdmin }, remarks);
+  const isBound = (name: string): boolean =>
+    bound.some(({ volume }) => volume === name) || holders.of(name).some((id) => holders.on(id, name)?.device);
+  noteFormerVolumes(project, deployTarget, isBound, remarks);
   if (isAdmin) checkExpected(expected, deployTarget, holders, remarks);
   const nodeOf = (name: string) =>
     claims.get(name) ?? deployTarget.records.find(({ volume }) => volume === name && volumes.includes(name))?.nodeId;
@@ -82,7 +95,26 @@ export async function findData(
     const isTakenOver = (name: string): boolean => name === deployTarget.takeoverContainers?.[0]?.project;
     return names.flatMap((name) => (isTakenOver(name) ? [] : { name, hostname }));
   });
-  return { holders, claims, conflict: conflicts[0] && conflictWith(conflicts[0], deployTarget) };
+  return { holders, claims, spreadClaims, conflict: conflicts[0] && conflictWith(conflicts[0], deployTarget) };
+}
+
+/**
+ * If the deployment adds slots: the names of their volumes, and of those that the nodes have for further slots. Once all
+ * are recorded, the service finds them however it is scaled.
+ */
+async function slotVolumesToSearch(
+  connection: ProjectDeps['connection'],
+  recorded: readonly RecordedVolume[],
+  deployTarget: DeployTarget,
+): Promise<readonly string[]> {
+  const growing = recorded.filter((volume) => newSlotVolumes(volume, deployTarget).length > 0);
+  if (growing.length === 0) return [];
+  const { copies = [] } = (await listCopies(connection, { volumes: growing.map(({ name }) => name) })) ?? {};
+  const names = growing.flatMap((volume) => [
+    ...newSlotVolumes(volume, deployTarget),
+    ...copies.flatMap(({ name }) => (isUnknownSlotVolume(name, volume, deployTarget) ? name : [])),
+  ]);
+  return [...new Set(names)];
 }
 
 function conflictWith({ name, hostname }: Record<'name' | 'hostname', string>, { inventory }: DeployTarget): string {

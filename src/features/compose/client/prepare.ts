@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../../api/index.js';
 import { findImage } from '../../images/client/push.js';
 import { checkHostPaths } from '../model/as-preview.js';
 import { localImagesOf, withBuildersFirst, type BuiltImages } from '../model/builds.js';
@@ -11,7 +12,7 @@ import { withNamedServices } from '../model/named-services.js';
 import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
 import { membersOf, type Project } from '../model/project.js';
-import { Remarks, type Note } from '../model/remarks.js';
+import { Remarks, type LeftVolume, type Note } from '../model/remarks.js';
 import type { StackFile } from '../model/stack-file.js';
 import { stackItems } from '../model/stack-items.js';
 import { translate } from '../model/translate.js';
@@ -22,11 +23,13 @@ import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { readDeployTarget } from './environment-checks.js';
 import { withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
+import { checkNewDirectories, lossesOf } from './left-volumes.js';
 import { findData, type NodeData } from './node-data.js';
 import { openProject, type OpenedProject } from './open-project.js';
 import { checkHeldPorts, noteEditedFiles } from './project-checks.js';
 import { hasSameFiles, readFolders, type ProjectFolders } from './project-folders.js';
 import { noteDifferentSchedules, withInheritedBackups } from './service-backups.js';
+import { readSlotTasks } from './slot-tasks.js';
 import { unpinnedVolumesOf } from './unpinned-volumes.js';
 import { checkHiddenVariables } from './variable-checks.js';
 
@@ -50,6 +53,9 @@ export interface Prepared extends NodeData {
   /** The missing sources of bind mounts, which the deployment creates on this machine, as Compose would. */
   readonly directories: readonly string[];
   readonly notes: readonly Note[];
+  /** The volumes that the deployment leaves behind, as far as the leader cannot know, and what is lost with them. */
+  readonly left: readonly LeftVolume[];
+  readonly losses: readonly DataLoss[];
 }
 
 /**
@@ -69,13 +75,14 @@ export async function prepare(
   const remarks = new Remarks();
   const reusable = earlier && hasSameFiles(earlier.project.name, earlier.deployTarget, current) ? earlier : undefined;
   const opened = reusable?.opened ?? (await openProject(deps, current, remarks));
-  const swarm = { ...current, ...opened.targetFacts, wantsNewDefaults: deps.wantsNewDefaults === true };
+  const slotTasksOf = await readSlotTasks(connection, opened.project, current);
+  const swarm = { ...current, ...opened.targetFacts, slotTasksOf, wantsNewDefaults: deps.wantsNewDefaults === true };
   const folders =
     reusable?.folders ??
     (await readFolders(deps, await completeProject(deps, opened.project, swarm, remarks), swarm, remarks));
   const intermediate =
     reusable?.intermediate ??
-    (deps.only === undefined ? await withBackups(deps, folders.project, remarks) : folders.project);
+    (deps.only === undefined ? await withBackups(deps, folders.project, slotTasksOf, remarks) : folders.project);
   const mounted = withInheritedBackups(
     await withImageVolumes({ ...deps, built }, intermediate, swarm, remarks),
     remarks,
@@ -100,6 +107,7 @@ export async function prepare(
   checkLeader(project, file, deployTarget.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
   const data = await findData(deps, project, deployTarget, folders, remarks);
+  await checkNewDirectories(deps, { ...folders, project }, deployTarget, remarks);
   const directories = deployTarget.isRemote === true ? [] : missingDirectories(deps, project, deployTarget, remarks);
   directories.push(...folders.bound.flatMap(({ directory, isHere }) => (isHere ? directory : [])));
   for (const found of opened.candidates) {
@@ -111,7 +119,10 @@ export async function prepare(
   const notes = remarks.noted;
   const reported = new Set(earlier?.notes.map((note) => JSON.stringify(note)));
   await deps.report({ kind: 'translated', notes: notes.filter((note) => !reported.has(JSON.stringify(note))) });
-  return { ...data, opened, folders, intermediate, project, deployTarget, file, whole, directories, notes };
+  const left = [...(reusable?.left ?? []), ...remarks.left];
+  const losses = await lossesOf(deps, left, deployTarget);
+  const translated = { opened, folders, intermediate, project, deployTarget, file, whole };
+  return { ...data, ...translated, directories, notes, left, losses };
 }
 
 /** Reports and throws {@link ProjectRefused} if the remarks have obstacles. */

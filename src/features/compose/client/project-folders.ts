@@ -5,6 +5,7 @@ import type { Checkout } from '../model/checkout.js';
 import { bindsOf, containersOfStack, knownFolders, type FolderFacts } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
+import { withLinkedNames } from '../model/linked-folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf, isWithin } from '../model/mounts.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
@@ -37,7 +38,8 @@ export async function readFolders(
     paths.some((path) => !isWithin(path, deployTarget.directory));
   const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
   const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
-  const facts = { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  const written = { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  const facts = { ...written, settings: withLinkedNames(project, written, remarks) };
   if (deployTarget.isPreview === true && engine !== undefined && deps.manager.context === undefined)
     checkFoldersUnused(bindsOf(project, facts), engine, remarks);
   const checkout = await openCheckout(connection, project, { ...facts, disk: docker });

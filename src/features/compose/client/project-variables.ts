@@ -6,6 +6,7 @@ import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
 import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
+import { isWithin } from '../model/mounts.js';
 import type { Named, Project } from '../model/project.js';
 import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
@@ -128,7 +129,12 @@ export function envOverrides(
   byService: Named<readonly EnvFile[]>,
   stored: readonly StackVariable[],
 ): string | undefined {
-  const byPath = Map.groupBy(stored, ({ file }) => resolve(directory, file));
+  const pathOf = ({ file }: StackVariable): string => {
+    // Behind a symbolic link, earlier releases have stored the way from the project's real path to the shell's path.
+    const fromRealPath = resolve(docker.realPath?.(directory) ?? directory, file);
+    return isWithin(fromRealPath, directory) ? fromRealPath : resolve(directory, file);
+  };
+  const byPath = Map.groupBy(stored, pathOf);
   const entriesOf = ({ path, required = true, format }: EnvFile): readonly object[] => {
     const own = { path: path.replaceAll('$', () => '$$'), required, format };
     const variables = byPath.get(path);

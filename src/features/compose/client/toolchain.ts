@@ -1,7 +1,9 @@
+import { isAbsolute, resolve } from 'node:path';
 import { engineArchitecture, USER_PATH, type ToldUser } from '../../../api/index.js';
 import type { Connection } from '../../connection.js';
 import type { ImageSource } from '../../images/client/image-source.js';
 import { unlessUnknown } from '../../leader-abilities.js';
+import { isSamePlace } from '../model/project-disk.js';
 import type { ComposeDeps, Toolchain } from './deps.js';
 import { withContext, withoutEngine, type DockerCommand, type EngineAccess } from './docker-command.js';
 import { checkEngine, checkTools } from './environment-checks.js';
@@ -13,15 +15,28 @@ const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 
  * Checks the docker command, and connects to the engine that builds. The command either runs on a manager, or reaches a
  * manager through a docker context.
  */
-export async function openToolchain(deps: ComposeDeps): Promise<Toolchain & Disposable> {
-  const { manager, machine } = deps;
+export async function openToolchain(given: ComposeDeps): Promise<Toolchain & Disposable> {
+  const { manager, machine } = given;
   using opened = new DisposableStack();
   const docker = opened.use(await machine.openDocker());
+  const deps = { ...given, machine: inShellsFolder(machine, docker) };
   const toolchain = await (manager.context === undefined
     ? onManager(deps, docker, opened)
     : throughContext(deps, docker, manager.context, opened));
   const kept = opened.move();
   return { ...toolchain, [Symbol.dispose]: () => kept.dispose() };
+}
+
+/**
+ * Makes relative paths start at the shell's `PWD`, as Compose does. That path keeps the symbolic links through which the
+ * shell has reached the folder, and the working directory of a process does not. If the two differed, the paths that
+ * Compose prints would seem to be outside the project.
+ */
+function inShellsFolder(machine: ComposeDeps['machine'], docker: DockerCommand): ComposeDeps['machine'] {
+  const { files, environment } = machine;
+  const { PWD = '' } = environment;
+  if (!isAbsolute(PWD) || !isSamePlace(docker, PWD, files.absolute('.'))) return machine;
+  return { ...machine, files: { random: files.random, absolute: (path) => resolve(PWD, path) } };
 }
 
 async function onManager(deps: ComposeDeps, docker: DockerCommand, opened: DisposableStack): Promise<Toolchain> {

@@ -210,7 +210,7 @@ it.each<[string, string, string[], Named<object>, string[]]>([
   const node = create(NodeInventorySchema, { nodeId: TARGET.nodeId, volumes: [{ name: Name, driver: 'local' }] });
   const deployTarget = { ...TARGET, records: recorded.map((volume) => create(DataRecordSchema, { volume })) };
   const facts = { holders: new VolumeHolders([node], new Map()), usualName: 'app', isAdmin: true };
-  const claims = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), deployTarget, facts, remarks);
+  const { claims } = volumesToClaim(projectOf({ db: { volumes: [PG] }, ...others }), deployTarget, facts, remarks);
   expect([...claims.keys(), ...remarks.obstacles]).toEqual(wanted);
 });
 

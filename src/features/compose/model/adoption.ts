@@ -100,7 +100,7 @@ export function adoptionOf(
     directory,
     services: [...byService.keys()],
     volumes,
-    anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, remarks)),
+    anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, node.nodeId, remarks)),
     binds: keptBinds(project, firsts, facts),
     images: firsts.flatMap(keptImage),
     aliases: matches.flatMap(keptName),
@@ -165,9 +165,9 @@ function checkMounts({ member, container }: MatchedContainer, remarks: Remarks):
 /**
  * Lists, for the takeover's record, the volumes of a service's container that the Compose files do not name: anonymous
  * volumes, those of the image, and named volumes that were removed from the files. Only a service with one replica
- * keeps them. For other services, an anonymous volume gets a note, and a named volume is refused.
+ * keeps them. For other services, an anonymous volume is left behind, and a named volume is refused.
  */
-function anonymousVolumesOf(replicas: readonly MatchedContainer[], remarks: Remarks) {
+function anonymousVolumesOf(replicas: readonly MatchedContainer[], nodeId: string, remarks: Remarks) {
   return replicas.flatMap(({ member, container }) =>
     container.mounts.flatMap(({ type, source, target }) => {
       const written = writtenAt(member, target);
@@ -177,10 +177,8 @@ function anonymousVolumesOf(replicas: readonly MatchedContainer[], remarks: Rema
       const key = `services.${member.name}.volumes`;
       if (!isAnonymousName(source))
         remarks.refuse(key, `these files do not mount ${source} at ${target}: ${SAME_FILES}`);
-      remarks.note('left-volume', key, `replicas start with an empty ${target}, and the files there stay in`, {
-        about: source,
-        remedy: 'to keep them, use a named volume',
-      });
+      const outcome = `the replicas of ${member.name} start with an empty ${target}`;
+      remarks.leave({ volume: source, nodeId, outcome, remedy: 'to keep such files, use a named volume' });
       return [];
     }),
   );

@@ -7,7 +7,7 @@ import { projectPath } from '../../folders/model/folder-names.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { settingText, type ProjectLocation } from './folder-settings.js';
 import { isWithin } from './mounts.js';
-import { emptyEntry, type FoundFile, type LocalFile, type ProjectDisk } from './project-disk.js';
+import { emptyEntry, isSamePlace, type FoundFile, type LocalFile, type ProjectDisk } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -76,6 +76,10 @@ export class Checkout {
     const source = posix.resolve(path);
     if (!this.#keptPaths.has(source)) return this.disk.exists(path);
     return !path.endsWith('/.') || (this.before.kept.get(source)?.kind ?? 'folder') === 'folder';
+  }
+
+  isSamePlace(one: string, other: string): boolean {
+    return isSamePlace(this.disk, one, other);
   }
 
   /** Like {@link ProjectDisk.treeAt}, but includes the kept files. */

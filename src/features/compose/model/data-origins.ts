@@ -1,18 +1,17 @@
-import { volumeStorage } from '../../data/model/index.js';
+import { isPerSlot, slotsAt, volumeInSlot, volumeStorage } from '../../data/model/index.js';
 import { partTarget } from '../../data/model/sent-files.js';
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 import type { BoundFolder } from './folders.js';
 import { unansweredOf } from './found-projects.js';
-import type { VolumeHolders } from './local-data.js';
+import type { Claims, VolumeHolders } from './local-data.js';
 import { localVolumesOf } from './mounts.js';
 import { pinnedNodeOf, projectNodeIdOf, type DeployTarget } from './placement.js';
-import { membersOf, type NamedService, type Project } from './project.js';
+import { membersOf, replicasOf, type NamedService, type Project } from './project.js';
+import { patternOf } from './recorded-volumes.js';
 
-interface Facts {
+interface Facts extends Claims {
   readonly deployTarget: DeployTarget;
   readonly holders: VolumeHolders;
-  /** The volumes that this deployment assigns to a node, each with the id of that node. */
-  readonly claims: ReadonlyMap<string, string>;
   /** The folders whose volumes are bound to a directory of the project's node. */
   readonly bound: readonly BoundFolder[];
   /** The directories that this deployment creates. */
@@ -37,7 +36,9 @@ export function dataOrigins(project: Project, facts: Facts): readonly string[] {
         if (volumeStorage(driver, driver_opts) === 'memory') return [];
         if (driver_opts?.['device'] !== undefined) return `${key}: ${driver_opts['device']} on ${node}`;
         const path = folderOfVolume(project.name, `${project.name}_${key}`)?.path;
-        return `${path === undefined ? key : writtenPath(path)}: ${originOf(name, member, facts)}`;
+        const pattern = patternOf(name, member) ?? name;
+        if (isPerSlot(pattern)) return slotOrigins(key, pattern, member, facts);
+        return `${path === undefined ? key : writtenPath(path)}: ${originOf(pattern, member, facts)}`;
       }),
       ...paths.map((path) => `${path}: ${created.includes(path) ? EMPTY : `that path on ${node}`}`),
     ];
@@ -46,10 +47,18 @@ export function dataOrigins(project: Project, facts: Facts): readonly string[] {
   return [...new Set(lines.sort()), ...doubts.map((text) => `warning: ${text}, and may have data too`)];
 }
 
+/** One line for each replica, unless all start empty. */
+function slotOrigins(key: string, pattern: string, member: NamedService, facts: Facts): readonly string[] {
+  const slots = slotsAt(replicasOf(member.service), []);
+  const origins = slots.map((slot) => originOf(volumeInSlot(pattern, slot), member, facts));
+  if (origins.every((origin) => origin === EMPTY)) return [`${key}: ${EMPTY}`];
+  return origins.map((origin, at) => `${key} of replica ${slots[at]}: ${origin}`);
+}
+
 function originOf(
   volume: string,
   { service }: NamedService,
-  { deployTarget, holders, claims, bound, created }: Facts,
+  { deployTarget, holders, claims, spreadClaims, bound, created }: Facts,
 ): string {
   const nameOf = (id: string): string => deployTarget.hostnames.get(id) ?? 'a node that has left';
   const directory = bound.find((folder) => folder.volume === volume)?.directory;
@@ -59,7 +68,8 @@ function originOf(
   const record = deployTarget.records.find((one) => one.volume === volume);
   const nodeId =
     record?.isNew === false ? record.nodeId : having.find((id) => id === (record?.nodeId ?? claims.get(volume)));
-  if (nodeId !== undefined) return `the volume ${volume} on ${nameOf(nodeId)}`;
+  const hasSeveralCopies = spreadClaims.has(volume) && replicasOf(service) > 1;
+  if (nodeId !== undefined && !hasSeveralCopies) return `the volume ${volume} on ${nameOf(nodeId)}`;
   if (having.length > 0)
     return `the volume ${volume} for tasks on ${having.map(nameOf).join(' or ')}; on other nodes it starts empty`;
   const parts: readonly unknown[] = [partTarget(volume, 'once', 0), partTarget(volume, 'always', 0)];

@@ -6,6 +6,7 @@ import { mountedAs } from './adoption.js';
 import { hasComposeDefaults } from './defaults.js';
 import { containersOfStack, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
+import { formerFolderVolume } from './former-names.js';
 import { isWithin } from './mounts.js';
 import { deployedContainer, isSpread, projectNodeIdOf } from './placement.js';
 import { membersOf, type Project } from './project.js';
@@ -59,7 +60,11 @@ export function resolveNodeDirectory(
     earlier === undefined && from === undefined && !isComplete ? evidenceOfData(project, root, facts) : undefined;
   if (evidence !== undefined) {
     const path = writtenPath(root.path);
-    const remedy = `to continue with them, write ${settingText(path, 'from', evidence.directory)}; to leave them, write "from: ${HERE}"`;
+    // If a removed stack has had the folder, its volume has the current files, even if they have left the directory.
+    const former = formerFolderVolume(root.path, deployTarget);
+    const setting =
+      former === undefined ? settingText(path, 'from', evidence.directory) : settingText(path, 'name', former);
+    const remedy = `to continue with them, write ${setting}; to leave them, write "from: ${HERE}"`;
     remarks.refuse(
       root.binds[0]?.key ?? path,
       `${evidence.cause}, so that node may have the data of ${path}: ${remedy}`,

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { containerOfSpec, stackOf, type ContainerSpec } from '../../../api/index.js';
-import { folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
+import { folderOfAnyStack, folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
 import { sourceOfPath, type FolderSettings, type ProjectLocation } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';
@@ -104,10 +104,12 @@ export function rootsOf(project: Project, binds: readonly Bind[], facts: FolderF
     }
   };
   for (const { mount, source, path } of binds.toSorted((a, b) => a.source.length - b.source.length)) {
-    const isNamed = settings.get(source)?.name !== undefined;
+    const { name } = settings.get(source) ?? {};
+    const isNamed = name !== undefined;
     const needsRoot = isNamed ? !roots.has(source) : mount.read_only !== true && rootAbove(source) === undefined;
     if (!needsRoot) continue;
-    roots.set(source, { kind: kindAt(source) ?? 'folder', path, source, isKnown: isNamed });
+    const kindByName = folderOfAnyStack(name ?? '')?.kind === 'file' ? 'file' : 'folder';
+    roots.set(source, { kind: kindAt(source) ?? kindByName, path, source, isKnown: isNamed });
   }
   const byRoot = Map.groupBy(binds, ({ source }) => rootAbove(source));
   return [...roots.values()]

@@ -16,6 +16,7 @@ import { Checkout } from './checkout.js';
 import type { FolderFacts } from './folder-roots.js';
 import { folderSettingsOf } from './folder-settings.js';
 import { withFolders } from './folders.js';
+import { withLinkedNames } from './linked-folders.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
 import { Remarks } from './remarks.js';
@@ -80,6 +81,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
     relativePaths: new Map([[`${base}/media`, '../media']]),
     settings: folderSettingsOf(written, where, remarks),
   };
+  facts.settings = withLinkedNames(written, facts, remarks);
   const { project, bound } = withFolders(
     written,
     { ...facts, engine: { volumes: [], containers: [], ...engine } },
@@ -305,4 +307,49 @@ it.each([
     services,
   };
   expect(createsSource(member, mount, deployTarget)).toBe(isCreated);
+});
+
+describe('a volume that is named after a path through a symbolic link', () => {
+  const volumeOf = (path: string, kind: 'folder' | 'file' = 'folder') => `shop_${keyOfFolder({ kind, path })}`;
+  const deployedWith = (...volumes: readonly string[]) => {
+    const mounts = volumes.map((source, at) => ({ type: Mount_Type.VOLUME, source, target: `/${at}` }));
+    return { services: [serviceWith({ mounts })], records: recordsOf(...volumes) };
+  };
+  const namesIn = ({ project }: { readonly project: Project }) =>
+    project.services['app']?.volumes?.map(({ source = '' }) => project.volumes?.[source]?.name);
+
+  it.each([
+    ['./data:/0', '../../../code/shop/data'],
+    ['./var/db:/0', '../../current/var/db'],
+    ['./data:/elsewhere', '../../current/data'],
+    ['.:/0', '../../current'],
+    ['../media:/0', '../../media'],
+  ])('stays the volume of %s', (mount, path) => {
+    const volume = volumeOf(path);
+    expect(namesIn(tried({ mounts: { app: [mount] }, deployTarget: deployedWith(volume) }))).toEqual([volume]);
+  });
+
+  it('stays that of a file which this checkout lacks', () => {
+    const deployTarget = deployedWith(volumeOf('../../current/app.ini', 'file'));
+    const { shown } = tried({ mounts: { app: ['./app.ini:/0'] }, deployTarget });
+    expect(shown['app']).toEqual(['file.app.ini app.ini /0']);
+  });
+
+  it('is found again after the stack was removed', () => {
+    const volume = volumeOf('../../current/data');
+    const records = [
+      create(DataRecordSchema, { volume, uses: [{ stack: 'shop', service: 'shop_app', target: '/0' }] }),
+    ];
+    expect(namesIn(tried({ mounts: { app: ['./data:/0'] }, deployTarget: { records } }))).toEqual([volume]);
+  });
+
+  it('is not confused with a folder that is outside the project, nor does it replace a volume in use', () => {
+    const outer = tried({
+      mounts: { app: ['../media:/1', './media:/0'] },
+      deployTarget: deployedWith(volumeOf('../media')),
+    });
+    expect(namesIn(outer)).toEqual([volumeOf('../media'), volumeOf('media')]);
+    const both = deployedWith(volumeOf('../../current/data'), volumeOf('data'));
+    expect(namesIn(tried({ mounts: { app: ['./data:/0'] }, deployTarget: both }))).toEqual([volumeOf('data')]);
+  });
 });

@@ -12,6 +12,7 @@ import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root 
 import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
 import type { ExpectedFolder } from './local-data.js';
 import { isWithin } from './mounts.js';
+import type { MountedDirectory } from './outdated-directories.js';
 import { FILES_NOTE, fitsInConfigs, isDeployedAsConfigs } from './project-files.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -31,6 +32,8 @@ export interface WithFolders {
   readonly bound: readonly BoundFolder[];
   /** The folders that name a directory in `from`, but have a volume already. `checkExpected` checks them later. */
   readonly expected: readonly ExpectedFolder[];
+  /** The directories of nodes from which folders get their files, unless a folder has a volume already. */
+  readonly placed: readonly MountedDirectory[];
 }
 
 /**
@@ -69,7 +72,7 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   checkSettings(all, facts, remarks);
   const withVolume = all.filter(({ hasVolume }) => hasVolume);
   noteNewVolumes(project.name, withVolume, remarks);
-  if (all.length === 0) return { project, bound: [], expected: [] };
+  if (all.length === 0) return { project, bound: [], expected: [], placed: [] };
   const rootOf = new Map(all.flatMap((root) => root.binds.map(({ mount }) => [mount, root])));
   const volumes = Object.fromEntries(withVolume.map((root) => [keyOfFolder(root), declared(root, facts)]));
   return {
@@ -84,6 +87,11 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
       return from === HERE || place !== undefined || name !== undefined
         ? []
         : { volume, directory: from, path: writtenPath(path) };
+    }),
+    placed: all.flatMap(({ place, path, source }) => {
+      const { from = HERE } = facts.settings.get(source) ?? {};
+      const isChosen = from !== HERE || facts.deployTarget.takeoverContainers !== undefined;
+      return place === undefined ? [] : { ...place, path: writtenPath(path), isChosen };
     }),
     bound: withVolume.flatMap(({ volume, source, place, isHere }) =>
       place !== undefined || (isHere && !facts.checkout.exists(source))
@@ -174,6 +182,8 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
   const { nodeId = deployTarget.nodeId } = deployTarget.records.find((record) => record.volume === volume) ?? {};
   if (device === undefined || nodeId !== deployTarget.nodeId) return undefined;
   const { from = HERE } = settings.get(source) ?? {};
+  const isLinked = deployTarget.isRemote !== true && checkout.isSamePlace(device, source);
+  if (isLinked && (from === HERE || checkout.isSamePlace(device, from))) return source;
   const isGone = deployTarget.isRemote !== true && !checkout.exists(device) && device !== source;
   if (isGone || ![HERE, device].includes(from)) {
     const steps = [argv`swarmctl data forget ${volume}`, argv`docker volume rm ${volume}`].map((step) =>
@@ -238,7 +248,7 @@ function checkSettings(roots: readonly ResolvedRoot[], facts: FolderFacts, remar
       own === undefined &&
       (isOfVolume || (above === undefined && (checkout.exists(source) || !checkout.wasSent(source))))
     ) {
-      remarks.note('project-files', key, 'it has no effect, because no active service may write there');
+      remarks.note('unused-setting', key, 'it has no effect, because no active service may write there');
     }
   }
 }

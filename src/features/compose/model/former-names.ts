@@ -1,46 +1,114 @@
 import { posix } from 'node:path';
-import type { DataRecord, VolumeUse } from '../../../api/index.js';
-import { DATABASES, withoutTag } from '../../data/model/index.js';
+import { isSwarmImage, type DataRecord, type VolumeUse } from '../../../api/index.js';
+import { DATABASES, isPerSlot, slotOfVolume, VolumeUsers, withoutTag } from '../../data/model/index.js';
+import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
+import { settingText } from './folder-settings.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** A volume that the project has had under another stack name. */
+export interface FormerVolume {
+  readonly record: DataRecord;
+  /** Its key in the project. Undefined for the anonymous volume of an image. */
+  readonly key: string | undefined;
+}
 
 /**
- * Guesses whether this project was deployed before under another stack name. If so, it returns the names of that old
- * stack's volumes, by their keys in the project. Many projects have a volume `data` or a service `db`, so the guess is
- * strict. Every volume of the old stack must be unused, and must have been mounted by the same service, with the same
- * image and at the same path, as in this project. Unrelated projects also run the same databases, so the old stack must
- * also have a volume that holds no database, or be named like the project's folder.
+ * Reports the volumes that the project leaves behind because its stack was renamed.
+ * @param isBound whether the project's volume with this name is bound to a directory of a node, or will be.
  */
-export function formerNamesOf(
+export function noteFormerVolumes(
+  project: Project,
+  deployTarget: DeployTarget,
+  isBound: (volume: string) => boolean,
+  remarks: Remarks,
+): void {
+  const users = new VolumeUsers(deployTarget.services);
+  if (users.hasStack(project.name) || deployTarget.takeoverContainers !== undefined) return;
+  for (const { record, key } of formerVolumesOf(project, deployTarget, (name) => users.of(name).length === 0)) {
+    const { volume, stack, nodeId } = record;
+    const name = project.volumes?.[key ?? '']?.name ?? '';
+    if (slotOfVolume(name, volume) !== undefined) continue;
+    const outcome = `${project.name} starts without it`;
+    const remedy = `if ${stack} was renamed, ${stepToKeep(project, { record, key })}`;
+    remarks.leave({ volume, nodeId, outcome, remedy, isKeptIfBound: isBound(name) });
+  }
+}
+
+function stepToKeep(project: Project, { record: { stack, volume, keptFor }, key }: FormerVolume): string {
+  const folder = folderOfVolume(stack, volume);
+  if (folder !== undefined) return `write ${settingText(writtenPath(folder.path), 'name', volume)}`;
+  if (key === undefined) return `mount a volume with "name: ${volume}" at ${keptFor?.target}`;
+  const name = project.volumes?.[key]?.name ?? '';
+  return `give the volume ${key} "name: ${isPerSlot(name) ? stack + name.slice(project.name.length) : volume}"`;
+}
+
+/**
+ * Guesses whether this project was deployed before under another stack name. If so, it returns that old stack's
+ * volumes. Many projects have a volume `data` or a service `db`, so the guess is strict. Every volume of the old stack
+ * must be unused, and must have been mounted by the same service, with the same image and at the same path, as in this
+ * project. Unrelated projects also run the same databases, so the old stack must also have a volume that holds no
+ * database, or be named like the project's folder.
+ */
+export function formerVolumesOf(
   project: Project,
   { records, directory }: Pick<DeployTarget, 'records' | 'directory'>,
   isUnused: (volume: string) => boolean,
-): ReadonlyMap<string, string> {
-  const named = records.filter(({ stack, volume }) => stack !== project.name && volume.startsWith(`${stack}_`));
-  const isDistinctive = (record: DataRecord): boolean =>
+): readonly FormerVolume[] {
+  const isOfOtherStack = ({ stack, volume, keptFor }: DataRecord): boolean =>
+    stack !== project.name && (volume.startsWith(`${stack}_`) || keptFor?.stack === stack);
+  const isDistinctive = ({ record }: FormerVolume): boolean =>
     record.stack === posix.basename(directory).toLowerCase() || !holdsDatabase(record);
-  const former = [...Map.groupBy(named, ({ stack }) => stack).values()].find(
-    (ofStack) =>
-      ofStack.every((record) => isUnused(record.volume) && fits(project, record)) && ofStack.some(isDistinctive),
+  const isRepeated = ({ volume, uses, keptFor }: DataRecord): boolean =>
+    isUnused(volume) &&
+    uses.some((use) => (keptFor === undefined ? mountsAt(project, use).length > 0 : hasSameProgram(project, use)));
+  return [...Map.groupBy(records.filter(isOfOtherStack), ({ stack }) => stack).values()].flatMap((ofStack) => {
+    const volumes = ofStack.flatMap((record) => asFormerVolume(project, record) ?? []);
+    return ofStack.every(isRepeated) && volumes.some(isDistinctive) ? volumes : [];
+  });
+}
+
+/** The volume of another stack's folder with this path, if nothing uses it any more. */
+export function formerFolderVolume(path: string, { records, services }: DeployTarget): string | undefined {
+  const users = new VolumeUsers(services);
+  const isLeft = ({ stack, volume }: DataRecord): boolean =>
+    folderOfVolume(stack, volume)?.path === path && users.of(volume).length === 0;
+  const [only, ...others] = records.filter(isLeft);
+  return others.length === 0 ? only?.volume : undefined;
+}
+
+/** Undefined for a volume that the old stack itself has replaced by another. */
+function asFormerVolume(project: Project, record: DataRecord): FormerVolume | undefined {
+  const { stack, volume, uses, keptFor } = record;
+  const keys = uses.flatMap((use) => mountsAt(project, use));
+  if (keptFor !== undefined) return { record, key: keys[0] };
+  const renamed = project.name + volume.slice(stack.length);
+  const key = keys.find(
+    (one) => renamed === `${project.name}_${one}` || slotOfVolume(project.volumes?.[one]?.name ?? '', renamed),
   );
-  return new Map(former?.map((record) => [keyOf(record), record.volume]));
+  return key === undefined ? undefined : { record, key };
+}
+
+/** The keys of the volumes that the same service, with the same image, mounts at the same path in this project. */
+function mountsAt(project: Project, use: VolumeUse): readonly string[] {
+  const { volumes = [] } = serviceOf(project, use) ?? {};
+  if (!hasSameProgram(project, use)) return [];
+  return volumes.flatMap(({ source = '', target }) => (target === use.target ? source : []));
+}
+
+/** A built image is named after its stack, so any built image counts as the same. */
+function hasSameProgram(project: Project, use: VolumeUse): boolean {
+  const { image = '', build } = serviceOf(project, use) ?? {};
+  return use.image !== '' && (withoutTag(image) === use.image || (build !== undefined && isSwarmImage(use.image)));
+}
+
+function serviceOf({ services }: Project, { service, stack }: VolumeUse) {
+  return services[service.slice(stack.length + 1)];
 }
 
 function holdsDatabase({ database, uses }: DataRecord): boolean {
   const isServer = ({ image, serverDirectory }: VolumeUse): boolean =>
     serverDirectory !== '' || DATABASES.some(({ images }) => images.test(posix.basename(image)));
   return database !== '' || uses.some(isServer);
-}
-
-function fits({ services }: Project, record: DataRecord): boolean {
-  const isRepeated = ({ service, stack, image, target }: VolumeUse): boolean => {
-    const { image: written = '', volumes = [] } = services[service.slice(stack.length + 1)] ?? {};
-    const mounts = volumes.some((mount) => mount.source === keyOf(record) && mount.target === target);
-    return mounts && image !== '' && withoutTag(written) === image;
-  };
-  return record.uses.some(isRepeated);
-}
-
-function keyOf({ stack, volume }: DataRecord): string {
-  return volume.slice(stack.length + 1);
 }

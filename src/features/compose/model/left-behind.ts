@@ -156,12 +156,12 @@ export function noteLeftVolumes(
   const unmounted = records.filter(({ volume }) => !mounted.has(volume));
   for (const { name, service } of members) {
     const targets = (service.volumes ?? []).map(({ target }) => cleanPath(target));
-    for (const { volume, uses } of unmounted) {
+    for (const { volume, nodeId, uses } of unmounted) {
       const use = uses.find((one) => one.service === `${project.name}_${name}` && targets.includes(one.target));
       if (use === undefined) continue;
-      const text = `the stack gets Compose's ${use.target}, and leaves the files that it had there in`;
-      const remedy = 'to continue with those instead, run docker compose down, and deploy without --adopt';
-      remarks.note('left-volume', `services.${name}.volumes`, text, { about: volume, remedy });
+      const outcome = `${use.service} gets Compose's ${use.target} in its place`;
+      const remedy = 'to continue with it instead, run docker compose down, and deploy without --adopt';
+      remarks.leave({ volume, nodeId, outcome, remedy });
     }
   }
 }

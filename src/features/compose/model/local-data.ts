@@ -5,11 +5,11 @@ import {
   type EngineVolume,
   type NodeInventory,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
-import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
+import { argv, commandLine, listOf } from '../../../base/index.js';
+import { SINCE_0_15 } from '../../../specs/abilities.js';
+import { isPerSlot, VolumeUsers } from '../../data/model/index.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
-import { hasComposeDefaults } from './defaults.js';
-import { formerNamesOf } from './former-names.js';
+import { hasComposeDefaults, managersHave } from './defaults.js';
 import {
   isConstrained,
   pinnedNodeOf,
@@ -18,7 +18,8 @@ import {
   staysWithData,
   type DeployTarget,
 } from './placement.js';
-import { membersOf, type Declared, type Named, type NamedService, type Project } from './project.js';
+import { replicasOf, type Declared, type Named, type NamedService, type Project } from './project.js';
+import { isUnknownSlotVolume, recordedVolumesOf, type RecordedVolume } from './recorded-volumes.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
@@ -55,6 +56,11 @@ export class VolumeHolders {
     this.#byName = Map.groupBy(all, ({ name }) => name);
   }
 
+  /** The names of the volumes that the nodes have listed. */
+  get names(): readonly string[] {
+    return [...this.#byName.keys()].sort();
+  }
+
   /** The ids of the nodes that have the volume, or will get it in this deployment. */
   of(name: string): readonly string[] {
     const bound = this.bound.get(name);
@@ -79,73 +85,107 @@ export interface DataFacts {
   readonly isAdmin: boolean;
 }
 
-/** A volume that pins services to a node, and that the swarm does not know yet. */
-interface NewVolume extends Declared {
-  readonly key: string;
-  readonly users: readonly NamedService[];
+/** Where the volumes are that the swarm does not know yet. */
+export interface Claims {
+  /** The id of a node, by volume name. */
+  readonly claims: ReadonlyMap<string, string>;
+  /**
+   * Those of the claimed volumes whose services are spread, so that each node may come to have its own copy. Each has
+   * the ids of the other nodes that have a copy already.
+   */
+  readonly spreadClaims: ReadonlyMap<string, readonly string[]>;
 }
 
 /**
- * Decides to which node each new volume is assigned, and returns the node's id by volume name. Such an assignment is
- * called a claim. Without it, the first task could start on a node that lacks the volume's data. The deployment is
- * refused if the right node is unclear.
+ * Decides to which node each new volume is assigned. Such an assignment is called a claim. Without it, the first task
+ * could start on a node that lacks the volume's data. The deployment is refused if the right node is unclear.
  */
 export function volumesToClaim(
   project: Project,
   deployTarget: DeployTarget,
   facts: DataFacts,
   remarks: Remarks,
-): ReadonlyMap<string, string> {
+): Claims {
   const mounting = new VolumeUsers(deployTarget.services);
   const recorded = new Set(deployTarget.records.map(({ volume }) => volume));
-  const isUnused = (name: string): boolean => mounting.of(name).length === 0;
+  const isTakeover = deployTarget.takeoverContainers !== undefined;
   // In a takeover, a volume counts as new even if it has a record. That record may be from a takeover that has just
   // failed, and that the leader is still undoing.
   const isNew = ({ name }: { readonly name: string }): boolean =>
-    (deployTarget.takeoverContainers !== undefined || !recorded.has(name)) && isUnused(name);
-  const ties = membersOf(project)
-    .filter((member) => staysWithData(member, deployTarget))
-    .flatMap((member) =>
-      [...new Set(pinningVolumesOf(member, deployTarget).map(({ key }) => key))].map((key) => ({ key, member })),
-    );
-  const tiesByKey = Map.groupBy(ties, ({ key }) => key);
-  const volumes = Object.entries(project.volumes ?? {})
-    .map(([key, volume]) => ({ ...volume, key, users: (tiesByKey.get(key) ?? []).map(({ member }) => member) }))
-    .filter((volume) => volume.users.length > 0 && isVolumeName(volume.name) && isNew(volume));
+    (isTakeover || !recorded.has(name)) && mounting.of(name).length === 0;
   const placeOf = (id: string) =>
     id === deployTarget.nodeId && deployTarget.isRemote !== true ? 'this machine' : deployTarget.hostnames.get(id);
-  const formerNames = formerNamesOf(project, deployTarget, isUnused);
   const claims = new Map<string, string>();
-  for (const volume of volumes) {
-    const { key, name, users } = volume;
+  const spreadClaims = new Map<string, readonly string[]>();
+  for (const volume of newVolumesOf(project, deployTarget, facts.holders, isNew)) {
+    const { key, name, users, kind } = volume;
     const [nodeId, ...others] = candidatesFor(volume, deployTarget, facts.holders);
+    const hasSeveralCopies = kind === 'spread' && users.some(({ service }) => replicasOf(service) > 1);
+    // Only this release can take a claim back when the service needs a copy on each node.
+    const mayClaim = facts.isAdmin && (kind !== 'spread' || managersHave(SINCE_0_15, deployTarget));
     if (nodeId === undefined) {
-      checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(deployTarget.nodeId), formerNames }, remarks);
+      noteUnreachable(volume, facts.holders, remarks);
+      if (kind !== 'single') continue;
+      checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(deployTarget.nodeId) }, remarks);
       if (facts.isAdmin && needsThisNode(users, deployTarget, isNew)) claims.set(name, deployTarget.nodeId);
-    } else if (others.length > 0 || !facts.isAdmin) {
-      if (deployTarget.nodes.filter((node) => mayRunOn(node, users)).length > 1)
-        refuseChoice(volume, [nodeId, ...others], deployTarget, remarks);
+    } else if (!mayClaim || (others.length > 0 && !hasSeveralCopies)) {
+      const hasChoice = deployTarget.nodes.filter((node) => mayRunOn(node, users)).length > 1;
+      if (hasChoice && !hasSeveralCopies) refuseChoice(volume, [nodeId, ...others], deployTarget, remarks);
     } else if ((facts.holders.on(nodeId, name)?.driver ?? 'local') === 'local') {
       claims.set(name, nodeId);
-      if (folderOfVolume(project.name, name) !== undefined || deployTarget.takeoverContainers !== undefined) continue;
+      if (kind === 'spread') spreadClaims.set(name, others);
+      if (folderOfVolume(project.name, name) !== undefined || isTakeover || hasSeveralCopies) continue;
       const text = `tasks run ${placeOf(nodeId) === 'this machine' ? 'here' : 'there'}, because ${placeOf(nodeId)} already has`;
       remarks.note('present-volume', `volumes.${key}`, text, { about: name });
     }
   }
-  if (deployTarget.takeoverContainers !== undefined) checkRecords(project, deployTarget, remarks);
-  return claims;
+  if (isTakeover) checkRecords(project, deployTarget, remarks);
+  return { claims, spreadClaims };
+}
+
+/** A volume whose node the swarm will remember, and does not know yet. */
+interface NewVolume extends RecordedVolume {
+  /** `single`: all tasks of its services stay with it. `slot`: one replica does. `spread`: each node may get its own. */
+  readonly kind: 'single' | 'slot' | 'spread';
+}
+
+/** Of the volumes of slots, only those that a node has are listed, even if the slot has no replica now. */
+function newVolumesOf(
+  project: Project,
+  deployTarget: DeployTarget,
+  holders: VolumeHolders,
+  isNew: (volume: RecordedVolume) => boolean,
+): readonly NewVolume[] {
+  return recordedVolumesOf(project, deployTarget).flatMap((volume): readonly NewVolume[] => {
+    if (isPerSlot(volume.name)) {
+      const names = holders.names.filter((name) => isUnknownSlotVolume(name, volume, deployTarget));
+      return names.map((name) => ({ ...volume, name, kind: 'slot' }));
+    }
+    if (!isNew(volume)) return [];
+    const staying = volume.users.filter((user) => staysWithData(user, deployTarget));
+    return [staying.length > 0 ? { ...volume, users: staying, kind: 'single' } : { ...volume, kind: 'spread' }];
+  });
+}
+
+/** Reports the copies of a volume that its services cannot get, as because of their constraints. They start empty. */
+function noteUnreachable({ name, users }: NewVolume, holders: VolumeHolders, remarks: Remarks): void {
+  const outcome = `${listOf(users.map((user) => user.name))} will run on another node, with an EMPTY volume`;
+  const remedy = 'to keep it, deploy without --adopt and with constraints that allow its node';
+  for (const nodeId of holders.of(name)) remarks.leave({ volume: name, nodeId, outcome, remedy });
 }
 
 /** The ids of the nodes that have the volume, narrowed by a takeover or by the constraints of its services. */
 function candidatesFor(
-  { name, users }: NewVolume,
+  { name, users, kind }: NewVolume,
   deployTarget: DeployTarget,
   holders: VolumeHolders,
 ): readonly string[] {
   const having = holders.of(name);
-  if (deployTarget.takeoverContainers !== undefined) return having.filter((id) => id === projectNodeIdOf(deployTarget));
+  // Compose cannot have used the volume of a slot.
+  if (deployTarget.takeoverContainers !== undefined && kind !== 'slot')
+    return having.filter((id) => id === projectNodeIdOf(deployTarget));
   const allowed = having.filter((id) => deployTarget.nodes.some((node) => node.id === id && mayRunOn(node, users)));
-  return allowed.length > 0 ? allowed : having.filter((id) => id === deployTarget.nodeId);
+  return allowed.length > 0 || kind !== 'single' ? allowed : having.filter((id) => id === deployTarget.nodeId);
 }
 
 /**
@@ -227,32 +267,23 @@ function needsThisNode(
 }
 
 /**
- * Checks a volume that no node has, and that would therefore start empty. It reports a volume with another name that
- * may hold the expected data, and refuses an external volume whose node is unknown.
+ * Checks a volume that no node has, and that would therefore start empty. It refuses the deployment if Compose
+ * has the data under another name, or if the volume is external and its node is unknown.
  */
 function checkAbsent(
   { key, name, external, driver_opts, users }: NewVolume,
   facts: DataFacts & {
     readonly stack: string;
     readonly place: string | undefined;
-    readonly formerNames: ReadonlyMap<string, string>;
   },
   remarks: Remarks,
 ): void {
   // A volume with a `device` has the same files under every name, so no other name needs to be searched.
   if (driver_opts?.['device'] === undefined && name === `${facts.stack}_${key}`) {
     const usual = `${facts.usualName}_${key}`;
-    if (facts.holders.of(usual).length > 0) {
+    if (usual !== name && facts.holders.of(usual).length > 0) {
       const remedy = `give it "name: ${usual}", or set COMPOSE_PROJECT_NAME=${facts.stack} to begin without them`;
       remarks.refuse(`volumes.${key}`, `docker compose keeps its data in ${usual}, and ${name} is empty: ${remedy}`);
-    }
-    const left = facts.formerNames.get(key);
-    if (left !== undefined) {
-      remarks.note(
-        'renamed-stack',
-        `volumes.${key}`,
-        `${name} starts empty; if the stack was renamed, give it "name: ${left}"`,
-      );
     }
   }
   if (external === true && !users.some(isConstrained)) {

@@ -12,6 +12,7 @@ import {
   type Node,
   type NodeInventory,
   type Service,
+  type Task,
 } from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
 import { abilityConstraint, CONTAINERS_ABILITY } from '../../../specs/abilities.js';
@@ -63,6 +64,8 @@ export interface DeployTarget {
   /** All services of the swarm. */
   readonly services: readonly Service[];
   readonly nodes: readonly Node[];
+  /** Knows the tasks only of services that have a volume for each slot. */
+  readonly slotTasksOf?: TasksOf;
   /** The swarm's records of local volumes. Each names the node that has the volume. */
   readonly records: readonly DataRecord[];
   /** The names of the swarm's networks that are not attachable, so that plain containers cannot join them. */
@@ -80,6 +83,9 @@ export interface DeployTarget {
   /** By service, the architecture that a node needs to run the service's built image. It is known after the build. */
   readonly builtArchitectures?: ReadonlyMap<string, string>;
 }
+
+/** Gives the tasks of a deployed service of the project. */
+export type TasksOf = (member: NamedService) => readonly Task[];
 
 /** Paths that every node has, and that therefore pin no service. */
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];

@@ -1,6 +1,8 @@
 /** Reads the files of this machine, and asks git about them. The paths that git reports are relative to `root`. */
 export interface ProjectDisk {
   exists(path: string): boolean;
+  /** The path without symbolic links. A path that does not exist is returned as it is. Absent on a disk without links. */
+  realPath?(path: string): string;
   /** Writes the content to a temporary file, and returns its path. */
   temporaryFile(content: Uint8Array): string;
   /**
@@ -45,6 +47,11 @@ export interface FoundFile {
   readonly uid: number;
   readonly gid: number;
   readonly changedMs: number;
+}
+
+/** Whether two paths lead to the same file or folder, as through a symbolic link. */
+export function isSamePlace(disk: Pick<ProjectDisk, 'realPath'>, one: string, other: string): boolean {
+  return one === other || (disk.realPath !== undefined && disk.realPath(one) === disk.realPath(other));
 }
 
 /** Makes the entry for an empty file or folder that is not on the disk. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { create, DataRecordSchema } from '../../../api/index.js';
-import { formerNamesOf } from './former-names.js';
+import { formerVolumesOf } from './former-names.js';
 import { Remarks } from './remarks.js';
 
 it('says each kind once, with its keys', () => {
@@ -20,14 +20,19 @@ it.each<[string, object, readonly string[], string | undefined]>([
   ['another service', { service: 'old_postgres' }, [], undefined],
   ['another image', { image: 'pgvector' }, [], undefined],
   ['an unknown image', { image: '' }, [], undefined],
-  ['a volume that the project lacks', {}, ['old_uploads'], undefined],
+  ['a volume that the project lacks', {}, ['/uploads'], undefined],
+  ['a volume that it has replaced', {}, ['/pg'], 'old_pg'],
 ])('takes a removed stack with %s for the project or not', (_what, change, others, wanted) => {
   const db = { image: 'postgres:17', volumes: [{ type: 'volume', source: 'pg', target: '/pg' }] };
   const uses = [{ service: 'old_db', stack: 'old', image: 'postgres', target: '/pg', ...change }];
-  const records = ['old_pg', ...others].map((volume) => create(DataRecordSchema, { volume, stack: 'old', uses }));
-  expect(
-    formerNamesOf({ name: 'shop', services: { db } }, { records, directory: '/srv/old' }, () => true).get('pg'),
-  ).toBe(wanted);
+  const records = [
+    create(DataRecordSchema, { volume: 'old_pg', stack: 'old', uses }),
+    ...others.map((target) =>
+      create(DataRecordSchema, { volume: 'old_v', stack: 'old', uses: [{ ...uses[0], target }] }),
+    ),
+  ];
+  const former = formerVolumesOf({ name: 'shop', services: { db } }, { records, directory: '/srv/old' }, () => true);
+  expect(former.map(({ record }) => record.volume)).toEqual(wanted === undefined ? [] : [wanted]);
 });
 
 it.each([
@@ -42,6 +47,6 @@ it.each([
     const uses = [{ service: `old_${image}`, stack: 'old', image, target: '/d' }];
     return create(DataRecordSchema, { volume: `old_${image}`, stack: 'old', uses });
   });
-  const names = formerNamesOf({ name: 'shop', services }, { records, directory: '/srv/shop' }, () => true);
-  expect(names.get('postgres')).toBe(wanted);
+  const former = formerVolumesOf({ name: 'shop', services }, { records, directory: '/srv/shop' }, () => true);
+  expect(former.find(({ key }) => key === 'postgres')?.record.volume).toBe(wanted);
 });

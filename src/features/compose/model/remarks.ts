@@ -25,7 +25,6 @@ export type NoteKind =
   | 'kept-difference'
   | 'kept-files'
   | 'late-name'
-  | 'left-volume'
   | 'loose-volume'
   | 'lost-by-docker'
   | 'lost-home'
@@ -37,6 +36,7 @@ export type NoteKind =
   | 'older-node'
   | 'one-address'
   | 'optional-dependency'
+  | 'outdated-directory'
   | 'outer-folder'
   | 'overriding-variable'
   | 'present-volume'
@@ -45,7 +45,6 @@ export type NoteKind =
   | 'private-file'
   | 'project-files'
   | 'published-image'
-  | 'renamed-stack'
   | 'restarted-seed'
   | 'running-image'
   | 'selinux'
@@ -54,6 +53,7 @@ export type NoteKind =
   | 'template'
   | 'unsent-files'
   | 'unset-variable'
+  | 'unused-setting'
   | 'volume-per-node';
 
 /** A difference from `docker compose up` on which the user must act, or that would otherwise mislead. */
@@ -69,6 +69,17 @@ export interface Note {
   /** A path or variable that is printed after the text. If notes are merged, their values of `about` form one list. */
   readonly about?: string;
   readonly remedy?: string;
+}
+
+/** A volume on a node that may have files which the deployed services will not get. */
+export interface LeftVolume {
+  readonly volume: string;
+  readonly nodeId: string;
+  /** What happens instead, such as "shop starts without it". */
+  readonly outcome: string;
+  readonly remedy: string;
+  /** Whether the services do get its files if those are in a directory of the host, and not in the volume itself. */
+  readonly isKeptIfBound?: boolean;
 }
 
 /** The kinds of notes that only describe how the swarm runs the project, and so are the same in every deployment. */
@@ -105,6 +116,7 @@ export class Remarks {
   /** The reasons that prevent the deployment, each as `key: reason: remedy`. */
   readonly obstacles: string[] = [];
   readonly noted: Note[] = [];
+  readonly left: LeftVolume[] = [];
 
   refuse(key: string, text: string): void {
     this.obstacles.push(oneLine(`${key}: ${text}`));
@@ -114,7 +126,12 @@ export class Remarks {
     this.noted.push({ kind, key, text, ...more });
   }
 
-  add({ obstacles, noted }: Remarks): void {
+  leave(volume: LeftVolume): void {
+    this.left.push(volume);
+  }
+
+  add({ obstacles, noted, left }: Remarks): void {
+    this.left.push(...left);
     this.obstacles.push(...obstacles);
     this.noted.push(...noted);
   }

@@ -21,6 +21,7 @@ import {
   departure,
   homeName,
   lossOf,
+  recordAfterScaling,
   tasksOfVolume,
   withCopyLeft,
   withCurrentDeparted,
@@ -66,7 +67,7 @@ export async function assign(
         const sight = sights.get(volume);
         const record = assigned(tx, { volume, nodeId, sight }, deps.clock.nowMs());
         const restoredFrom = request.restoredFrom || record.restoredFrom;
-        const accepted = { ...record, isNew: true, restoredFrom };
+        const accepted = { ...withSpreadCopies(tx, record, request, deps.clock.nowMs()), isNew: true, restoredFrom };
         return sight === undefined ? accepted : withCheckResult(accepted, sight);
       });
     });
@@ -77,6 +78,18 @@ export async function assign(
   });
   deps.log.info({ volumes, 'node.id': nodeId }, 'assigned volumes');
   return { consequences, losses: [] };
+}
+
+/** The record of a spread service's volume must give way when each node needs its own copy. */
+function withSpreadCopies(tx: ReadTransaction, record: DataRecord, request: AssignDataRequest, nowMs: number) {
+  const spread = request.spread.find(({ volume }) => volume === record.volume);
+  if (spread === undefined) return record;
+  return spread.otherNodeIds
+    .filter((id) => id !== record.nodeId && tx.get('node', id) !== undefined)
+    .reduce<DataRecord>((result, id) => recordAfterScaling(result, id, nodeName(tx, id), nowMs), {
+      ...record,
+      isUnlabelled: true,
+    });
 }
 
 interface Assignment {

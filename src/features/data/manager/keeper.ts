@@ -1,29 +1,26 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { NodeStatus_State, TaskState } from '../../../api/index.js';
+import { isRunnable, NodeStatus_State, TaskState, type Task } from '../../../api/index.js';
 import { errorText, runTogether, type Component, type Isolation, type Pace } from '../../../base/index.js';
 import {
   by,
-  removeResource,
   runReconciler,
   type Batch,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
-  type WriteTransaction,
 } from '../../../store/index.js';
 import {
   asksForRecord,
+  asksToKeepFiles,
   DATA_KIND,
+  DATA_LABEL,
   dataRecord,
   dataRecords,
-  dataResourceName,
-  isMoving,
   isPerSlot,
   localVolumesOf,
   mountsVolume,
   moveTarget,
-  needsCopyOnEachNode,
   putDataRecord,
   recordVolume,
   volumePatterns,
@@ -36,6 +33,7 @@ import { imageVolumeKeeper } from './image-volumes.js';
 import { keepOptionVolumes } from './option-volumes.js';
 import { recordAfterFailedMove, recordAfterSettling } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
+import { gatherSpreadVolumes, spreadOut } from './spread-volumes.js';
 import { hasLocalVolumes, needsRecords, repin } from './users.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
@@ -74,7 +72,7 @@ export class DataKeeper implements Component {
     );
     let dirty = new Set(all);
     return {
-      tables: ['service', 'resource', 'node'],
+      tables: ['service', 'resource', 'node', 'task'],
       filter: concerns,
       observe: ({ table, kind, object }) => {
         if (table === 'resource') dirty = new Set(all);
@@ -107,11 +105,12 @@ export class DataKeeper implements Component {
         log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
       });
     }
+    isolation.run('volumes of spread services', () => gatherSpreadVolumes(batch, this.deps));
     for (const id of serviceIds) {
       isolation.run(id, () => {
         for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
           batch.update((tx) => recordVolume(tx, random, volume));
-        batch.update((tx) => releaseScaledVolumes(tx, id));
+        batch.update((tx) => spreadOut(tx, id, this.deps));
         keepOptionVolumes(batch, id, this.deps);
         repin(batch, id);
       });
@@ -157,8 +156,15 @@ export class DataKeeper implements Component {
 function concerns(event: ObjectEvent): boolean {
   if (event.table === 'service') return hasLocalVolumes(event.object);
   if (event.table === 'resource') return event.object.kind === DATA_KIND;
+  if (event.table === 'task') return event.kind === 'update' && leavesItsCopy(event.object, event.oldObject);
   if (event.table !== 'node' || event.kind !== 'update') return event.kind === 'remove';
   return event.object.status?.state !== event.oldObject.status?.state;
+}
+
+/** Whether the task is told to stop, and may have been one of several replicas that have their own copy of a volume. */
+function leavesItsCopy(task: Task, before: Task): boolean {
+  if (isRunnable(task) || !isRunnable(before) || localVolumesOf(task).length === 0) return false;
+  return asksToKeepFiles(task.serviceAnnotations) && task.serviceAnnotations?.labels[DATA_LABEL] === undefined;
 }
 
 /** The volumes for which the service asks for a record. */
@@ -172,17 +178,4 @@ function stayingVolumes(tx: ReadTransaction, serviceId: string): ReadonlySet<str
   const shared = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
   const mounted = [...shared, ...ofTasks.filter((volume) => mountsVolume(service, volume))];
   return new Set(mounted.filter((volume) => asksForRecord(service, volume)));
-}
-
-/**
- * Removes the records that a service without the label `com.swarmkit.data` got while it had one replica. That happens
- * once it spreads several replicas over nodes, because each node then needs its own volume.
- */
-function releaseScaledVolumes(tx: WriteTransaction, serviceId: string): void {
-  const service = tx.get('service', serviceId);
-  for (const volume of service === undefined ? [] : volumePatterns(service)) {
-    const record = dataRecord(tx, volume);
-    if (record?.isUnlabelled !== true || isMoving(record) || moveTarget(record) !== '') continue;
-    if (needsCopyOnEachNode(tx, volume)) removeResource(tx, dataResourceName(volume));
-  }
 }

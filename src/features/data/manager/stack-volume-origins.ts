@@ -4,6 +4,7 @@ import {
   baseName,
   checkOf,
   DATA_MOVE_LABEL,
+  nodesLeftByScaling,
   OLD_COPY_LABEL,
   OLD_COPY_STACK_LABEL,
   RESTORE_ASIDE_CONTENT,
@@ -41,7 +42,8 @@ export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
   }
   // On a node that the record does not know, even the stack's label proves nothing. It may be from an earlier stack of
   // the same name, whose volumes were handed back to Compose.
-  if (copy.nodeId !== record.nodeId && !record.earlierNodeIds.includes(copy.nodeId)) return 'unknown';
+  const knownNodeIds = [record.nodeId, ...record.earlierNodeIds, ...nodesLeftByScaling(record)];
+  if (!knownNodeIds.includes(copy.nodeId)) return 'unknown';
   if (isMadeByTask) return 'made';
   if (isReplaced(copy, record)) return 'unknown';
   if (isAdopted && !isMadeByMove(copy)) return 'given';

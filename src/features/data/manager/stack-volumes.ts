@@ -23,6 +23,7 @@ import {
   judgeDeletion,
   localVolumesOf,
   lossOf,
+  nodesLeftByScaling,
   type KnownCopy,
   type VolumeInstance,
 } from '../model/index.js';
@@ -162,7 +163,9 @@ async function judgeCopies(
     const projectNodeId = store.view((tx) => adopted?.nodeOf(tx, stack, instance));
     const origin = originOf(instance, { stack, record, projectNodeId });
     // Writes by others protect only a copy that the tasks have left. The files of any other are the stack's data.
-    const isExposed = record !== undefined && !isHome(instance, record) && !isFormerFolder(instance, record);
+    const isOfReplica = record !== undefined && nodesLeftByScaling(record).includes(instance.nodeId);
+    const isExposed =
+      record !== undefined && !isOfReplica && !isHome(instance, record) && !isFormerFolder(instance, record);
     const isLeftover = instance.name !== found.name;
     const otherWrites = isExposed || isLeftover ? (instance.details?.otherWrites ?? 'unknown') : 'none';
     const verdict = judgeDeletion({ origin, otherWrites, isRequested: true });
@@ -194,9 +197,9 @@ function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume 
   return create(StackVolumeSchema, { volume: { name }, nodeIds: [nodeId], keepReason: reason });
 }
 
-/** The ids of the record's node and of its earlier nodes. */
+/** The ids of the record's node and of the other nodes whose copies its tasks have used. */
 export function nodesIn(record: DataRecord | undefined): readonly string[] {
-  return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds];
+  return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds, ...nodesLeftByScaling(record)];
 }
 
 /** The services of the stack, without the runs of cron jobs and one-off commands. */

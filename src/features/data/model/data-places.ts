@@ -7,14 +7,16 @@ import {
   type Node,
   type Resource,
   type Service,
+  type SpreadRecord,
   type Task,
 } from '../../../api/index.js';
 import { argv, commandLine, type Random } from '../../../base/index.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
-import { asksForRecord, dataOfTask, recordVolume } from './data-records.js';
+import { asksForRecord, dataOfTask, dataRecord, recordVolume } from './data-records.js';
 import { localVolumesOf, mountsLocalVolumes, volumePatterns } from './local-volumes.js';
-import { hasCopyOnEachNode } from './unlabelled-volumes.js';
+import { homeOfSpread, noteCopies, spreadRecordFor, spreadRecords } from './spread-records.js';
+import { hasCopyOnEachNode, spreadVolumes } from './unlabelled-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
 /** The node on which a task has to run because its local volumes are there. */
@@ -38,6 +40,7 @@ export class DataPlaces {
    */
   ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
+  readonly #spread = new Map<string, SpreadRecord>();
   /** The services that have local volumes, by id. */
   readonly #services = new Map<string, Service>();
 
@@ -54,8 +57,11 @@ export class DataPlaces {
     return this.#records.get(volume);
   }
 
-  /** Applies a change of a resource in the store. Resources that are not data records are ignored. */
+  /** Applies a change of a resource in the store. Resources that are neither data nor spread records are ignored. */
   update(resource: Resource, isGone: boolean): void {
+    const spread = spreadRecords.recordIn(resource);
+    if (spread !== undefined && isGone) this.#spread.delete(spread.volume);
+    else if (spread !== undefined) this.#spread.set(spread.volume, spread);
     if (resource.kind !== DATA_KIND) return;
     const record = dataRecordIn(resource);
     if (isGone) this.#records.delete(record.volume);
@@ -68,15 +74,26 @@ export class DataPlaces {
   }
 
   /**
-   * Drops the records that the leader would remove if it stored this spec. Those are the records that a service without
-   * the label `com.swarmkit.data` got while it had one replica, if the spec spreads several replicas over nodes. Only
-   * simulations for plans use this.
+   * Exchanges data records and spread records as the leader would if it stored this spec. That happens when a spread
+   * service goes from one replica to several, or back. Only simulations for plans use this.
    */
   foresee(service: Service): void {
     for (const volume of volumePatterns(service)) {
-      const isReleased = this.#records.get(volume)?.isUnlabelled === true && hasCopyOnEachNode(service, volume);
-      if (isReleased) this.#records.delete(volume);
+      const record = this.#records.get(volume);
+      if (!hasCopyOnEachNode(service, volume)) {
+        const home = homeOfSpread(this.#spread.get(volume), (id) => this.nodeOf(id)?.node);
+        if (home !== undefined) this.assume(volume, home);
+      } else if (record?.isUnlabelled === true) {
+        this.#records.delete(volume);
+        this.#spread.set(volume, spreadRecordFor(record));
+      }
     }
+  }
+
+  /** The nodes that have their own copy of a volume of the task, with the oldest copy first. */
+  nodesWithCopies(task: Task): readonly string[] {
+    if (this.#spread.size === 0) return [];
+    return localVolumesOf(task).flatMap((volume) => this.#spread.get(volume)?.nodeIds ?? []);
   }
 
   /** Applies a change of a service in the store. Returns whether the service has or had local volumes. */
@@ -152,6 +169,9 @@ export function claimData(tx: WriteTransaction, task: Task, nodeId: string, rand
     record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task);
   if (records.some(forbidsTask)) return false;
   for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
+  for (const volume of service === undefined ? [] : spreadVolumes(service)) {
+    if (dataRecord(tx, volume) === undefined) noteCopies(tx, random, volume, [nodeId]);
+  }
   return true;
 }
 

@@ -24,6 +24,7 @@ import {
   storageIn,
   volumePatterns,
 } from './local-volumes.js';
+import { spreadRecord } from './spread-records.js';
 import { hasCopyOnEachNode, isSpread, unlabelledPatterns } from './unlabelled-volumes.js';
 
 const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
@@ -54,10 +55,11 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 /**
  * Creates the first record of a volume. It names the node of the volume's last task, or `firstNodeId` if no task has
  * used the volume. No record is created if neither node is known, or if each node is meant to have its own volume of
- * this name.
+ * this name. Nor is one created while the volume has a spread record, which the keeper turns into a record.
  */
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
+  if (spreadRecord(tx, volume) !== undefined) return;
   const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
   const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || nodesUsing(tx, volume).size > 1);
   if (hasSeveralCopies) return;

@@ -17,6 +17,8 @@ export * from './restore-volumes.js';
 export * from './server-texts.js';
 export * from './seen-volumes.js';
 export * from './servers.js';
+export * from './slot-volumes.js';
+export * from './spread-records.js';
 export * from './unlabelled-volumes.js';
 export * from './volume-handover.js';
 export * from './volume-owner.js';

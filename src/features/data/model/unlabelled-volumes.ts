@@ -28,6 +28,15 @@ export function hasCopyOnEachNode(service: Declared, volume: string): boolean {
   return !hasOneTask && !isPerSlot(volume) && cannotHaveLabel(service) && volumePatterns(service).includes(volume);
 }
 
+/** The volumes of which each of the service's nodes has its own copy, if the service wants to keep their files. */
+export function spreadVolumes(service: Declared): readonly string[] {
+  const { id, spec } = service;
+  if (spec?.mode.case !== 'replicated' || !asksToKeepFiles(spec.annotations)) return [];
+  return sourcesWith(spec.task, 'plain')
+    .flatMap((source) => volumePattern(source, id, spec.annotations) ?? [])
+    .filter((pattern) => hasCopyOnEachNode(service, pattern));
+}
+
 /**
  * Whether the service is meant to run on several nodes, and lacks the label `com.swarmkit.data`. It is so if it is
  * global, limits its replicas per node, or has a placement preference.

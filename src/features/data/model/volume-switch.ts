@@ -62,11 +62,23 @@ export function outdatedFolder(current: Service, spec: Service['spec'], { resour
   return undefined;
 }
 
-function plainMounts({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly Record<'volume' | 'target', string>[] {
+interface PlainMount {
+  /** The pattern of the volume's name. */
+  readonly volume: string;
+  readonly target: string;
+  readonly isReadOnly: boolean;
+}
+
+/** The service's mounts of volumes without a driver or driver options. */
+export function plainMounts({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly PlainMount[] {
   const plain = sourcesWith(spec?.task, 'plain');
   return (containerOfSpec(spec?.task)?.mounts ?? [])
     .filter(({ source }) => plain.includes(source))
-    .map(({ source, target }) => ({ volume: volumePattern(source, id, spec?.annotations) ?? source, target }));
+    .map(({ source, target, readonly }) => ({
+      volume: volumePattern(source, id, spec?.annotations) ?? source,
+      target,
+      isReadOnly: readonly,
+    }));
 }
 
 function stateOf(pattern: string, serviceId: string, { resources, tasks, nodes }: Swarm): keyof typeof STATES {

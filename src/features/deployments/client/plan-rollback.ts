@@ -2,6 +2,7 @@ import {
   create,
   OutdatedPlanSchema,
   type Acceptance,
+  type DataLoss,
   type DeploymentOrder,
   type Deployments,
   type Explain,
@@ -53,6 +54,8 @@ export interface PlannedRollback {
   readonly basis: string;
   /** Warnings about what the rollback may break, such as a service that would mount another volume than now. */
   readonly risks: readonly string[];
+  /** The copies of volumes that it leaves behind. Their texts are among the risks too. */
+  readonly losses: readonly DataLoss[];
   /** Why the rollback would be refused. Empty if it would be accepted. */
   readonly obstacle: string;
   /**
@@ -73,11 +76,11 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   const target = rollbackTarget(stack, request.revision);
   const read = { stack, target, changes: rollbackChanges(target, stack.services) };
   if (plan === undefined) return planForOlderLeader(access, request, read);
-  const { basis, obstacle } = plan;
+  const { basis, obstacle, losses } = plan;
   const risks = [...new Set([...plan.risks, ...plan.volumeSwitches])];
   const send: PlannedRollback['send'] = async (order, agreedBasis) =>
     (await deployments.rollbackStack({ ...request, order, basis: agreedBasis }, call)).outcome;
-  return { ...read, basis, risks, obstacle, send };
+  return { ...read, basis, risks, losses, obstacle, send };
 }
 
 /** Plans a rollback on the client, for an older leader that has no `PlanRollback` call. */
@@ -100,7 +103,7 @@ async function planForOlderLeader(
       fits && (await access.deployments.rollbackStack({ ...request, order }, access.call).catch(unlessUnknown));
     return answer ? answer.outcome : rollBackByLabel(access, request, changes);
   };
-  return { ...read, basis: basisOf(stack.name, stack), risks: verdict.switches, obstacle, send };
+  return { ...read, basis: basisOf(stack.name, stack), risks: verdict.switches, losses: [], obstacle, send };
 }
 
 /**

@@ -25,12 +25,18 @@ export interface PlanView {
   readonly adapt?: (step: ShownStep) => ShownStep;
 }
 
-/** The steps that a user sees: without unchanged networks, and with values hidden unless they are asked for. */
+/**
+ * The steps that a user sees: without unchanged networks, and with values hidden unless they are asked for. A loss is
+ * only in `losses`, and not among the other warnings.
+ */
 export function shownSteps(plan: StackPlan, { showValues = false, adapt = (step) => step }: PlanView): ShownStep[] {
   return plan.steps.filter(isWorthShowing).map((step) => {
     const shown = (text = ''): string => (showValues ? text : withoutTemplate(text));
     const texts = { detail: shown(step.detail), reason: shown(step.reason), warnings: step.warnings.map(shown) };
-    return adapt({ ...step, ...texts, plan: step.plan && shownPlan(step.plan, showValues) });
+    const withoutLosses = (texts: readonly string[]): string[] =>
+      texts.filter((text) => !step.losses.some((loss) => loss.text === text));
+    const plan = step.plan && shownPlan({ ...step.plan, warnings: withoutLosses(step.plan.warnings) }, showValues);
+    return adapt({ ...step, ...texts, plan, risks: withoutLosses(step.risks) });
   });
 }
 

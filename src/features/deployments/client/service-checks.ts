@@ -1,4 +1,4 @@
-import type { Explain, ServiceSpec } from '../../../api/index.js';
+import type { DataLoss, Explain, ServiceSpec } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 
@@ -16,6 +16,8 @@ export interface ServiceVerdict {
   readonly obstacles: readonly string[];
   /** Warnings that the user must see before the change is sent. */
   readonly risks: readonly string[];
+  /** The copies of volumes that the change leaves behind. Their texts are among the risks too. */
+  readonly losses?: readonly DataLoss[];
 }
 
 /**

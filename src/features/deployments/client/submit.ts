@@ -40,6 +40,8 @@ export interface VolumeClaim {
   readonly volumes: readonly string[];
   readonly nodeId: string;
   readonly node: string;
+  /** Those of the volumes whose services are spread over nodes, with the other nodes that have a copy. */
+  readonly spread?: { readonly volume: string; readonly otherNodeIds: string[] }[];
 }
 
 /** A plan to which the user has agreed. */
@@ -152,8 +154,9 @@ export async function submitDeployment(
       if (!isClaimed && claims.length > 0) {
         // Check the plan before assigning the volumes: a deployment that ran meanwhile may use them on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);
-        for (const { volumes, nodeId, node } of claims) {
-          await connection.data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true }, connection.call);
+        for (const { volumes, nodeId, node, spread = [] } of claims) {
+          const request = { volumes: [...volumes], nodeId, keepOutdated: true, spread };
+          await connection.data.assignData(request, connection.call);
           for (const volume of volumes) assigned.set(volume, node);
         }
       }

@@ -37,8 +37,8 @@ export async function planRollback(
   try {
     const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
     if (outcome.case !== 'accepted') return plan;
-    const risks = await risksOf(outcome.value, { swarm, store, rehearse });
-    return { ...plan, volumeSwitches: outcome.value.volumeSwitches, risks };
+    const { risks, losses } = await checked(outcome.value, { swarm, store, rehearse });
+    return { ...plan, volumeSwitches: outcome.value.volumeSwitches, risks, losses };
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
     return { ...plan, obstacle: error.message };
@@ -52,7 +52,7 @@ interface Rehearsed extends Pick<PlanDeps, 'rehearse'> {
   readonly store: Store;
 }
 
-async function risksOf({ stack, services }: Deployment, rehearsed: Rehearsed): Promise<string[]> {
+async function checked({ stack, services }: Deployment, rehearsed: Rehearsed): Promise<ReturnType<typeof verdictOf>> {
   const { swarm, store } = rehearsed;
   const restored = services.filter(({ change }) => change !== DeployedService_Change.REMOVED);
   const change = {
@@ -64,7 +64,7 @@ async function risksOf({ stack, services }: Deployment, rehearsed: Rehearsed): P
     facts: swarm,
   } as const;
   const forecasts = await forecast(change, rehearsed);
-  return store.view((tx) => verdictOf(checkChange({ ...change, tx, forecasts })).risks);
+  return store.view((tx) => verdictOf(checkChange({ ...change, tx, forecasts })));
 }
 
 /**

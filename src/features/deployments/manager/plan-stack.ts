@@ -93,12 +93,14 @@ export async function planStack(
  * `plan.warnings` or `volumeSwitches`, which they do show.
  */
 function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
-  const volumeSwitches = own.filter(({ check }) => check === 'volume').map(({ text }) => text);
-  const { risks } = verdictOf(own);
+  const volumeSwitches = own
+    .filter(({ check, loss }) => check === 'volume' && loss === undefined)
+    .map(({ text }) => text);
+  const { risks, losses } = verdictOf(own);
   const warnings = risks.filter((text) => !volumeSwitches.includes(text));
   const plan = step.plan && { ...step.plan, warnings: [...step.plan.warnings, ...warnings] };
   const stranded = own.reduce((sum, result) => sum + (result.stranded ?? 0), 0);
-  return { ...step, plan, risks, volumeSwitches, stranded };
+  return { ...step, plan, risks, losses, volumeSwitches, stranded };
 }
 
 /**
@@ -137,12 +139,18 @@ async function planItem(
   }
 }
 
-/** The swarm as it will be once the client has assigned the volumes in `claims` to their nodes. */
+/**
+ * The swarm as it will be once the client has assigned the volumes in `claims` to their nodes. A claim does not keep the
+ * replicas of a spread service together.
+ */
 function withClaims(swarm: StoreSnapshot, claims: Readonly<Record<string, string>>): StoreSnapshot {
   const recorded = new Set(swarm.resources.flatMap((one) => (one.kind === DATA_KIND ? dataRecordIn(one).volume : [])));
   const records = Object.entries(claims)
     .filter(([volume]) => !recorded.has(volume))
-    .map(([volume, nodeId]) => ({ ...dataResource(create(DataRecordSchema, { volume, nodeId })), id: volume }));
+    .map(([volume, nodeId]) => ({
+      ...dataResource(create(DataRecordSchema, { volume, nodeId, isUnlabelled: true })),
+      id: volume,
+    }));
   return { ...swarm, resources: [...swarm.resources, ...records] };
 }
 

@@ -14,6 +14,7 @@ import { isUp } from '../../../manager/orchestrator/task.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { startsFirst } from '../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { firstNodeOf } from '../../data/model/index.js';
 
 /** What happens to one slot, or to the node of a global service. */
 export interface PlanStep {
@@ -78,7 +79,8 @@ function replicatedSteps(
 ): Steps {
   const slots = groupTasks(tasks, (task) => String(task.slot));
   const nodeOf = (id: string) => tx.get('node', id);
-  const scaled = { service, tasks: tx.find('task', by.service(service.id)), nodeOf, nowMs };
+  const firstNode = () => firstNodeOf(tx, service);
+  const scaled = { service, tasks: tx.find('task', by.service(service.id)), nodeOf, firstNode, nowMs };
   const ordered = replicas < slots.size ? inOrderOfKeeping(slots.values(), scaled) : [...slots.values()];
   const removed = ordered
     .slice(replicas)

@@ -47,6 +47,11 @@ export function folderOfVolume(stack: string, volume: string): FolderName | unde
   return { kind, path: rest.replaceAll('--', '/').replaceAll(/(_x[\da-f]{2})+/g, unescape) } as FolderName;
 }
 
+/** Like {@link folderOfVolume}, for a volume whose stack is unknown. */
+export function folderOfAnyStack(volume: string): FolderName | undefined {
+  return folderOfVolume(/^(.+?)_(file|folder|copy)\./.exec(volume)?.[1] ?? '', volume);
+}
+
 /** A relative path as a Compose file writes it, such as `./conf`. */
 export function writtenPath(path: string): string {
   return /^(\.\.?|~)(\/|$)/.test(path) ? path : `./${path}`;

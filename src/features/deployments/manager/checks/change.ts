@@ -1,4 +1,11 @@
-import { nameOf, type PlannedSlot, type Service, type StoreSnapshot, type Task } from '../../../../api/index.js';
+import {
+  nameOf,
+  type DataLoss,
+  type PlannedSlot,
+  type Service,
+  type StoreSnapshot,
+  type Task,
+} from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 
 /**
@@ -47,6 +54,8 @@ export interface Problem {
   readonly isCertain?: boolean;
   /** How many running tasks would stop without a replacement. */
   readonly stranded?: number;
+  /** The copy of a volume that the change leaves behind. `text` is then the text of this loss. */
+  readonly loss?: DataLoss;
 }
 
 /** A service that a change declares, before and after it. */

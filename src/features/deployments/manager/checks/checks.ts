@@ -1,3 +1,4 @@
+import type { DataLoss } from '../../../../api/index.js';
 import { fullNetworks } from '../full-networks.js';
 import type { Change, Problem, ChangeKind } from './change.js';
 import { firstStartVariables } from './first-start-variables.js';
@@ -59,12 +60,20 @@ export function checkChange(change: Change): readonly CheckResult[] {
   );
 }
 
-/** Splits the results' texts into `obstacles`, which refuse the change, and `risks`, which are shown as warnings. */
-export function verdictOf(results: readonly CheckResult[]): { obstacles: string[]; risks: string[] } {
+/**
+ * Splits the results' texts into `obstacles`, which refuse the change, and `risks`, which are shown as warnings. The
+ * texts of `losses` are among the risks too, for clients that know only those.
+ */
+export function verdictOf(results: readonly CheckResult[]): {
+  obstacles: string[];
+  risks: string[];
+  losses: DataLoss[];
+} {
   const textsOf = (some: readonly CheckResult[]): string[] => [...new Set(some.map(({ text }) => text))];
   return {
     obstacles: textsOf(results.filter(({ refuses }) => refuses)),
     risks: textsOf(results.filter(({ refuses }) => !refuses)),
+    losses: results.flatMap(({ loss }) => loss ?? []),
   };
 }
 

@@ -5,18 +5,18 @@ import { BACKUP_OF_LABEL } from '../../../backups/model/index.js';
 import { isPasswordVariable } from '../../../data/model/passwords.js';
 import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
 import { isRollback, type Change, type Problem } from './change.js';
+import { replicaBackups } from './replica-backups.js';
 
 /** Warns of the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
-export function losses({ kind, stack, before, after, written }: Change): readonly Problem[] {
+export function losses(change: Change): readonly Problem[] {
+  const { kind, stack, before, after, written } = change;
   const specsOf = (services: readonly Service[]): readonly ServiceSpec[] =>
     services
       .filter((service) => written.has(nameOf(service)) || (stack !== undefined && stackOf(service.spec) === stack))
       .flatMap(({ spec }) => spec ?? []);
   const [service = ''] = written;
-  return lossWarnings(specsOf(before), specsOf(after), isRollback(kind) ? 'rollback' : kind).map((text) => ({
-    service,
-    text,
-  }));
+  const warnings = lossWarnings(specsOf(before), specsOf(after), isRollback(kind) ? 'rollback' : kind);
+  return [...warnings.map((text) => ({ service, text })), ...replicaBackups(change)];
 }
 
 /**

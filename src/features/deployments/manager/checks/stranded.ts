@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { containerOfSpec, NodeStatus_State, taskState, TaskState, type Service } from '../../../../api/index.js';
 import type { Change, Problem } from './change.js';
+import { changesCopies } from './spread-copies.js';
 
 /**
  * Finds services whose running tasks would be stopped although no node can take their replacements. It compares only
@@ -28,8 +29,8 @@ export function strandedTasks({ facts: { tasks, nodes }, forecasts }: Change): r
 }
 
 /**
- * Whether a change alters what the service needs of a node: placement, reservations, ports or mounts. Only then is the
- * scheduler asked where the new tasks would run, because that prediction is expensive.
+ * Whether a change alters what the service needs of a node: placement, reservations, ports or mounts; or whether it may
+ * take replicas away from their copies of a volume. Only then is the scheduler asked where the new tasks would run, because that prediction is expensive.
  */
 export function needsForecast(old: Service | undefined, next: Service): boolean {
   const needsOf = ({ spec }: Service): unknown => [
@@ -38,5 +39,5 @@ export function needsForecast(old: Service | undefined, next: Service): boolean 
     spec?.endpoint?.ports,
     containerOfSpec(spec?.task)?.mounts,
   ];
-  return old !== undefined && !isDeepStrictEqual(needsOf(old), needsOf(next));
+  return old !== undefined && (changesCopies(old, next) || !isDeepStrictEqual(needsOf(old), needsOf(next)));
 }

@@ -7,17 +7,19 @@ import {
   withUses,
 } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
+import { leftVolumes } from './left-volumes.js';
+import { changedCopies } from './spread-copies.js';
 
 /**
  * Warns if a service would mount a different volume in place of its current one, or would stop using the volume that
- * holds its database without getting another.
+ * holds its database without getting another. It also names each copy that is left behind.
  */
 export function changedVolumes(change: Change): readonly Problem[] {
   const switches = writtenServices(change).flatMap(({ name, old, next }) =>
     old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
   );
   const left = abandonedDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
-  return [...switches, ...left];
+  return [...switches, ...left, ...leftVolumes(change), ...changedCopies(change)];
 }
 
 /** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */

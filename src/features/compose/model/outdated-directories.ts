@@ -1,0 +1,85 @@
+// When the volume of a folder moves to another node, the host's directory stays as it was. A stack that mounts that
+// directory later, as after it was renamed, would serve outdated files.
+import { CopyStanding, Mount_Type, type DataCopy } from '../../../api/index.js';
+import { VolumeUsers } from '../../data/model/index.js';
+import { containersOfStack } from './folder-roots.js';
+import { settingText } from './folder-settings.js';
+import { hostPathsOf, isWithin } from './mounts.js';
+import { pinnedNodeOf, type DeployTarget } from './placement.js';
+import { membersOf, type Project } from './project.js';
+import type { Remarks } from './remarks.js';
+
+/** A directory of a node that a deployment mounts. */
+export interface MountedDirectory {
+  readonly directory: string;
+  /** Undefined if the tasks may run on any node. */
+  readonly nodeId: string | undefined;
+  /** Set if it is a folder of the project: its path as the Compose file writes it. */
+  readonly path?: string;
+  /** Whether the Compose file asks for this very directory. */
+  readonly isChosen: boolean;
+}
+
+/** The directories that the stack does not mount yet: those of its new folders, and other paths of the nodes. */
+export function newDirectories(
+  project: Project,
+  ofFolders: readonly MountedDirectory[],
+  deployTarget: DeployTarget,
+): readonly MountedDirectory[] {
+  const others = membersOf(project).flatMap((member) =>
+    hostPathsOf(member)
+      .filter((path) => !ofFolders.some(({ directory }) => isWithin(path, directory)))
+      .map((directory) => ({ directory, nodeId: pinnedNodeOf(member, deployTarget)?.nodeId, isChosen: true })),
+  );
+  const deployed = containersOfStack(project.name, deployTarget)
+    .flatMap(({ mounts }) => mounts)
+    .map(({ type, source, volumeOptions }) =>
+      type === Mount_Type.BIND ? source : volumeOptions?.driverConfig?.options['device'],
+    );
+  const isMounted = (directory: string): boolean => deployed.some((one) => one && isWithin(one, directory));
+  return [...ofFolders, ...others].filter(({ directory }) => !isMounted(directory));
+}
+
+interface Facts {
+  readonly deployTarget: DeployTarget;
+  /** All copies of the volumes that have been bound to these directories. */
+  readonly copies: readonly DataCopy[];
+  /** The path without symbolic links, if the directory is on this machine. */
+  readonly realPath: (path: string) => string;
+}
+
+/**
+ * Refuses a folder of the project whose directory is outdated. If the user has asked for the directory, or Compose runs
+ * on it, the copy with the current files is reported as left behind instead.
+ */
+export function checkDirectories(mounted: readonly MountedDirectory[], facts: Facts, remarks: Remarks): void {
+  const { deployTarget, copies, realPath } = facts;
+  const users = new VolumeUsers(deployTarget.services);
+  for (const outdated of copies.filter(({ directory, isOutdated }) => directory !== '' && isOutdated)) {
+    const { volume } = outdated;
+    const current = copies.find((copy) => copy.volume === volume && holdsCurrentFiles(copy));
+    if (current === undefined) continue;
+    for (const { directory, nodeId = outdated.nodeId, path, isChosen } of mounted) {
+      const [own, old] = [realPath(directory), realPath(outdated.directory)];
+      const overlaps = isWithin(own, old) || (path !== undefined && isWithin(old, own));
+      if (nodeId !== outdated.nodeId || !overlaps) continue;
+      const cause = `${outdated.directory} on ${outdated.hostname} is outdated`;
+      const remedy =
+        path !== undefined && own === old
+          ? `to continue with the current files, write ${settingText(path, 'name', volume)}`
+          : `to continue with the current files, mount a volume with "name: ${volume}"`;
+      const where = `${cause}, and its current files are in volume ${volume} on ${current.hostname}`;
+      if (users.of(volume).length > 0) {
+        remarks.note('outdated-directory', path ?? directory, where);
+      } else if (path !== undefined && own === old && !isChosen) {
+        remarks.refuse(path, `${where}: ${remedy}; to use the outdated ones, write "from: ${directory}" instead`);
+      } else {
+        remarks.leave({ volume, nodeId: current.nodeId, outcome: `the stack starts without it: ${cause}`, remedy });
+      }
+    }
+  }
+}
+
+function holdsCurrentFiles({ name, volume, isOutdated, standing }: DataCopy): boolean {
+  return name === volume && !isOutdated && standing !== CopyStanding.CONTAINED;
+}

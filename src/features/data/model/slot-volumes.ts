@@ -1,0 +1,29 @@
+import { TaskState, type Service, type Task } from '../../../api/index.js';
+import { isPerSlot, volumeInSlot, volumePatterns } from './local-volumes.js';
+
+/** The most slots whose volumes are listed. The number of replicas itself has no limit. */
+const SLOTS_MAX = 1_000;
+
+/**
+ * The slots that a service with a volume for each slot has at this number of replicas. It keeps the lowest slots of its
+ * tasks, and then fills the gaps. There are gaps if stock Docker or an earlier release has scaled the service down.
+ */
+export function slotsAt(replicas: number, tasks: readonly Task[]): readonly bigint[] {
+  const byNumber = (a: bigint, b: bigint): number => Number(a - b);
+  const present = new Set(tasks.flatMap(({ slot, desiredState }) => (desiredState < TaskState.REMOVE ? slot : [])));
+  const slots = new Set([...present].sort(byNumber).slice(0, replicas));
+  for (let slot = 1n; slots.size < Math.min(replicas, SLOTS_MAX); slot++) slots.add(slot);
+  return [...slots].sort(byNumber);
+}
+
+/** The volumes that the service's replicas get from a pattern, such as `kv-1` and `kv-2` from `kv-{{.Task.Slot}}`. */
+export function volumesOfPattern(pattern: string, { spec }: Service, tasks: readonly Task[]): readonly string[] {
+  if (!isPerSlot(pattern)) return [pattern];
+  const replicas = spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
+  return slotsAt(replicas, tasks).map((slot) => volumeInSlot(pattern, slot));
+}
+
+/** The local volumes that the service's replicas mount. */
+export function volumesOfService(service: Service, tasks: readonly Task[]): readonly string[] {
+  return volumePatterns(service).flatMap((pattern) => volumesOfPattern(pattern, service, tasks));
+}

@@ -1,0 +1,111 @@
+import { containerOfSpec, isJob, Mount_Type, nameOf, type Service } from '../../../../api/index.js';
+import { argv, commandLine } from '../../../../base/index.js';
+import { isDeclared } from '../../../../specs/job-kinds.js';
+import { CRON_LABEL } from '../../../../specs/labels.js';
+import {
+  byLastUse,
+  dataRecord,
+  keepsImageVolumes,
+  localVolumesOf,
+  outdatedFolder,
+  plainMounts,
+  slotOfVolume,
+  volumesOfPattern,
+  VolumeUsers,
+  type LossAdvice,
+} from '../../../data/model/index.js';
+import { folderVolumesOf } from '../../../data/model/sent-files.js';
+import { folderOfAnyStack } from '../../../folders/model/folder-names.js';
+import { writtenServices, type Change, type Problem } from './change.js';
+import { leftCopy } from './left-copy.js';
+
+/** A service, and the service that does its work after the change. The two differ if it is renamed. */
+interface Succession {
+  readonly old: Service;
+  readonly next: Service;
+}
+
+/**
+ * Finds the volumes that a service has written to, and without which it continues: it gets another volume or none, and no
+ * other service mounts them. A service that is removed, or that loses replicas, starts no task on other files.
+ */
+export function leftVolumes(change: Change): readonly Problem[] {
+  const changed = successions(change).filter(({ old, next }) => old !== next && plainMounts(old).length > 0);
+  if (changed.length === 0) return [];
+  const users = new VolumeUsers(change.after.filter(keepsRunning));
+  const losses = changed.flatMap((succession) =>
+    writtenVolumes(change, succession)
+      .filter((volume) => users.of(volume).length === 0)
+      .flatMap((volume) => lossesOf(change, succession, volume)),
+  );
+  return [...new Map(losses.map((one) => [`${one.loss?.name} ${one.loss?.hostname}`, one])).values()];
+}
+
+/** A new service counts as the successor of a removed one if it mounts a volume at the same path, or runs its image. */
+function successions(change: Change): readonly Succession[] {
+  const written = writtenServices(change).filter(({ next }) => keepsRunning(next));
+  const remaining = new Set(change.after.map(({ id }) => id));
+  const removed = change.before.filter((service) => !remaining.has(service.id) && keepsRunning(service));
+  const imageOf = ({ spec }: Service) => containerOfSpec(spec?.task)?.image;
+  return written.flatMap(({ old, next }) => {
+    if (old !== undefined) return { old, next };
+    const targets = plainMounts(next).map(({ target }) => target);
+    const isAlike = (one: Service): boolean =>
+      imageOf(one) === imageOf(next) || plainMounts(one).some(({ target }) => targets.includes(target));
+    return removed.filter(isAlike).map((one) => ({ old: one, next }));
+  });
+}
+
+/** Jobs, such as those of backups, may still mount a volume that the application has left. */
+function keepsRunning(service: Service): boolean {
+  return isDeclared(service) && !isJob(service) && service.spec?.annotations?.labels[CRON_LABEL] === undefined;
+}
+
+/** The volumes to which the old service writes, except folders whose directory its successor mounts instead. */
+function writtenVolumes({ facts }: Change, { old, next }: Succession): readonly string[] {
+  const container = containerOfSpec(old.spec?.task);
+  const folders = container === undefined ? [] : folderVolumesOf(container);
+  const binds = (containerOfSpec(next.spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.BIND);
+  const keepsDirectory = (volume: string, target: string): boolean =>
+    folders.includes(volume) &&
+    binds.some((bind) => bind.target === target) &&
+    outdatedFolder(old, next.spec, facts) === undefined;
+  const tasks = facts.tasks.filter(({ serviceId }) => serviceId === old.id);
+  return plainMounts(old)
+    .filter(({ volume, target, isReadOnly }) => !isReadOnly && !keepsDirectory(volume, target))
+    .flatMap(({ volume }) => volumesOfPattern(volume, old, tasks));
+}
+
+function lossesOf(change: Change, { old, next }: Succession, volume: string): readonly Problem[] {
+  const { tx, facts } = change;
+  const service = nameOf(next);
+  const tasks = byLastUse(
+    facts.tasks.filter((task) => task.serviceId === old.id && localVolumesOf(task).includes(volume)),
+  );
+  const record = dataRecord(tx, volume);
+  const isWritten = tasks.length > 0 || record?.isNew === false;
+  const nodeIds = record === undefined ? new Set(tasks.map(({ nodeId }) => nodeId)) : [record.nodeId];
+  if (record?.keptFor !== undefined && old.id === next.id && !keepsImageVolumes(next.spec)) {
+    const outcome = `${service} keeps it only until the task that has it is replaced`;
+    const remedy = {
+      text: `to keep it, stay with one replica, or mount it by its name at ${record.keptFor.target}`,
+      command: '',
+    };
+    const loss = leftCopy(change, record, outcome, remedy);
+    return loss === undefined ? [] : [{ service, text: loss.text, loss: { ...loss, isUncertain: true } }];
+  }
+  const pattern = plainMounts(old).find((mount) => slotOfVolume(mount.volume, volume) !== undefined)?.volume;
+  const advice = adviceFor(change, service, pattern ?? volume);
+  return [...(isWritten ? nodeIds : [])]
+    .flatMap((nodeId) => leftCopy(change, { volume, nodeId }, `${service} continues without it`, advice) ?? [])
+    .map((loss) => ({ service, text: loss.text, loss }));
+}
+
+function adviceFor({ kind }: Change, service: string, pattern: string): LossAdvice | undefined {
+  if (kind === 'update') {
+    return { text: 'to return to it', command: commandLine(argv`swarmctl service rollback ${service}`) };
+  }
+  if (kind !== 'deployment') return undefined;
+  const place = folderOfAnyStack(pattern) === undefined ? "the volume's key" : 'the folder in x-swarmkit-folders';
+  return { text: `to keep it, mount it as before, or write "name: ${pattern}" under ${place}`, command: '' };
+}

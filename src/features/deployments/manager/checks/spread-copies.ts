@@ -1,0 +1,112 @@
+import { isOnNode, isRunnable, nameOf, nodeName, type DataLoss, type Service } from '../../../../api/index.js';
+import { argv, commandLine } from '../../../../base/index.js';
+import {
+  dataRecord,
+  hasCopyOnEachNode,
+  homeOfSpread,
+  nodesLeftByScaling,
+  nodeTrouble,
+  spreadRecord,
+  spreadVolumes,
+  volumePatterns,
+} from '../../../data/model/index.js';
+import { writtenServices, type Change, type Problem } from './change.js';
+import { leftCopy } from './left-copy.js';
+
+/** A volume of which each node has its own copy before or after a change of its service. */
+interface SpreadChange {
+  readonly volume: string;
+  readonly old: Service;
+  readonly next: Service;
+}
+
+/** Warns if the replicas of a spread service get other copies of a volume, or if a copy loses its replica. */
+export function changedCopies(change: Change): readonly Problem[] {
+  return writtenServices(change).flatMap(({ old, next }) => {
+    if (old === undefined || replicasOf(next) === 0) return [];
+    return volumesWithCopies(change, old, next).flatMap((volume) => problemsOf(change, { volume, old, next }));
+  });
+}
+
+/** Whether the service's nodes may have copies of a volume before or after the change, so that its tasks' places matter. */
+export function changesCopies(old: Service, next: Service): boolean {
+  const hasCopies = spreadVolumes(old).length + spreadVolumes(next).length > 0;
+  return hasCopies && replicasOf(next) > 0;
+}
+
+function volumesWithCopies({ tx }: Change, old: Service, next: Service): readonly string[] {
+  const kept = volumePatterns(next).filter((volume) => volumePatterns(old).includes(volume));
+  return kept.filter((volume) => {
+    const record = dataRecord(tx, volume);
+    // A record that a user has made keeps all replicas on its node.
+    if (record !== undefined && !record.isUnlabelled) return false;
+    const isResumed = replicasOf(old) === 0 && record !== undefined && nodesLeftByScaling(record).length > 0;
+    return isResumed || spreadVolumes(old).includes(volume) || spreadVolumes(next).includes(volume);
+  });
+}
+
+function problemsOf(change: Change, spread: SpreadChange): readonly Problem[] {
+  const { tx } = change;
+  const { volume, old, next } = spread;
+  const service = nameOf(next);
+  const home = dataRecord(tx, volume)?.nodeId ?? homeOfSpread(spreadRecord(tx, volume), (id) => tx.get('node', id));
+  const returnsHome = home !== undefined && !hasCopyOnEachNode(next, volume);
+  const before = nodesBefore(change, spread);
+  const after = returnsHome ? new Set([home]) : nodesAfter(change, old);
+  const losses = [...before]
+    .filter((nodeId) => after !== undefined && !after.has(nodeId))
+    .flatMap((nodeId) => lossOnNode(change, spread, nodeId, before) ?? []);
+  const problems: Problem[] = losses.map((loss) => ({ service, text: loss.text, loss }));
+  const node = tx.get('node', home ?? '');
+  if (node === undefined) return problems;
+  if (replicasOf(old) === 1 && spreadVolumes(next).includes(volume) && !spreadVolumes(old).includes(volume)) {
+    const text = `only replicas of ${service} on ${nodeName(node)} have the files of volume ${volume}: other nodes have their own, which start EMPTY or as a replica has left them`;
+    problems.push({ service, text });
+  }
+  const trouble = nodeTrouble(node);
+  if (returnsHome && trouble !== undefined && replicasOf(old) > 1) {
+    const assign = commandLine(argv`swarmctl data assign ${volume} --node NODE`);
+    const text = `${service} will wait for its first copy of volume ${volume} on ${nodeName(node)}, which is ${trouble}: to continue with another, run ${assign}`;
+    problems.push({ service, text });
+  }
+  return problems;
+}
+
+/** The nodes whose copies the service uses. If it has no replicas, they are those whose copies it has used. */
+function nodesBefore({ tx, facts }: Change, { volume, old }: SpreadChange): ReadonlySet<string> {
+  const record = dataRecord(tx, volume);
+  if (record === undefined) return new Set(placedTasks(facts.tasks, old).map(({ nodeId }) => nodeId));
+  return new Set([record.nodeId, ...(replicasOf(old) === 0 ? nodesLeftByScaling(record) : [])]);
+}
+
+/** The nodes on which the service will have tasks. Undefined if that was not planned. */
+function nodesAfter({ facts, forecasts }: Change, old: Service): ReadonlySet<string> | undefined {
+  const slots = forecasts.get(nameOf(old))?.slots ?? [];
+  if (slots.length === 0) return undefined;
+  const stopped = new Set(slots.flatMap(({ stops }) => stops.map(({ taskId }) => taskId)));
+  const kept = placedTasks(facts.tasks, old).filter(({ id }) => !stopped.has(id));
+  return new Set([...kept.map(({ nodeId }) => nodeId), ...slots.flatMap(({ start }) => start?.nodeId ?? [])]);
+}
+
+function lossOnNode(
+  change: Change,
+  { volume, old, next }: SpreadChange,
+  nodeId: string,
+  before: ReadonlySet<string>,
+): DataLoss | undefined {
+  const service = nameOf(next);
+  const known = spreadRecord(change.tx, volume)?.nodeIds ?? [];
+  // New replicas go to nodes with copies. If other nodes have copies too, they may not choose this one.
+  const isUndoneByScaling = replicasOf(next) < replicasOf(old) && known.every((id) => before.has(id));
+  const command = commandLine(argv`swarmctl service scale ${`${service}=${replicasOf(old)}`}`);
+  const advice = isUndoneByScaling ? { text: 'to use it again', command } : undefined;
+  return leftCopy(change, { volume, nodeId }, `no replica of ${service} will use it`, advice);
+}
+
+function placedTasks(tasks: Change['facts']['tasks'], { id }: Service) {
+  return tasks.filter((task) => task.serviceId === id && isOnNode(task) && isRunnable(task));
+}
+
+function replicasOf({ spec }: Service): number {
+  return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
+}

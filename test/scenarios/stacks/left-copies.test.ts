@@ -1,0 +1,200 @@
+// No task starts on an empty or older copy of a volume, unless the user was told before which copy is left behind.
+import { describe, expect, it } from 'vitest';
+
+import { isOnNode, isRunnable, serviceNameOf } from '../../../src/api/index.js';
+import { dataRecords, spreadRecords } from '../../../src/features/data/model/index.js';
+import { by } from '../../../src/store/index.js';
+import type { ComposeFile } from '../takeovers/project.js';
+import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
+
+const ONE_PER_NODE = { max_replicas_per_node: 1 };
+const PER_SLOT = { name: 'shop_kv-{{.Task.Slot}}' };
+const UPLOADS = { type: 'bind', source: './uploads', target: '/uploads' } as const;
+
+function kvFile(deploy: object = {}, kv: object = {}): ComposeFile {
+  const volumes = [{ type: 'volume', source: 'kv', target: '/kv' } as const];
+  return { services: { kv: { image: 'kv:1', volumes, deploy } }, volumes: { kv } };
+}
+
+const spread = (replicas: number, kv: object = {}) => kvFile({ replicas, placement: ONE_PER_NODE }, kv);
+
+function uploadsFile(settings?: object): ComposeFile {
+  const folders = settings && { 'x-swarmkit-folders': { './uploads': settings } };
+  return { services: { web: { image: 'web:1', volumes: [UPLOADS] } }, volumes: {}, ...folders };
+}
+
+async function start() {
+  const swarm = await new ComposeSwarm().start();
+  swarm.hasRegistry = true;
+  const line = (file: ComposeFile, stack = 'shop', flags = '--yes') =>
+    `stack deploy ${stack} ${flags} --file ${swarm.checkOut({ file, tracked: ['uploads/logo'] }, '/srv/shop')}`;
+  const oneLine = (text: string): string => text.replaceAll(/\s+/g, ' ');
+  return {
+    swarm,
+    line,
+    deploy: async (...args: Parameters<typeof line>) => oneLine(await swarm.succeed(line(...args))),
+    run: async (command: string) => oneLine(await swarm.succeed(command)),
+    /** The nodes of a service's tasks, in the order of their slots. */
+    places: (service = 'shop_kv') =>
+      swarm.cluster
+        .view((tx) => tx.find('task', by.all()))
+        .filter((task) => serviceNameOf(task) === service && isOnNode(task) && isRunnable(task))
+        .sort((a, b) => Number(a.slot - b.slot))
+        .map((task) => swarm.nodeOf(task)),
+    create: (node: string, volume: string) => {
+      swarm.machine(node).executor.localVolumes.ensure(volume, {});
+      swarm.files(node, volume)?.push(`row of ${volume} on ${node}`);
+    },
+  };
+}
+
+describe('volumes that exist without a record', () => {
+  it('get the replicas of their slots, also those that scaling adds later', async () => {
+    const { deploy, run, places, create } = await start();
+    for (const [at, node] of ['w3', 'm1', 'w2'].entries()) create(node, `shop_kv-${at + 1}`);
+    expect(await deploy(spread(2, PER_SLOT))).toContain('kv of replica 1: the volume shop_kv-1 on w3');
+    expect(places()).toEqual(['w3', 'm1']);
+    await run('service scale shop_kv=3');
+    expect(places()).toEqual(['w3', 'm1', 'w2']);
+  });
+
+  it('get the replica that a deployment adds to a service that is not spread', async () => {
+    const { deploy, places, create } = await start();
+    await deploy(kvFile({ replicas: 1 }, PER_SLOT));
+    const [first = ''] = places();
+    create(first, 'shop_kv-2');
+    await deploy(kvFile({ replicas: 2 }, PER_SLOT));
+    expect(places()).toEqual([first, first]);
+  });
+
+  it.each(NODES)('get the single replica of a spread service on %s, which can still be scaled', async (node) => {
+    const { deploy, run, places, create } = await start();
+    create(node, 'shop_kv');
+    expect(await deploy(spread(1))).toContain(`kv: the volume shop_kv on ${node}`);
+    expect(places()).toEqual([node]);
+    await run('service scale shop_kv=3');
+    expect(places().sort()).toEqual(NODES);
+  });
+
+  it('get the replicas of a spread service that share their name', async () => {
+    const { deploy, places, create } = await start();
+    for (const node of ['m1', 'w3']) create(node, 'shop_kv');
+    await deploy(spread(2));
+    expect(places().sort()).toEqual(['m1', 'w3']);
+  });
+
+  it('are not chosen by chance if two nodes have one', async () => {
+    const { swarm, line, deploy, run, places, create } = await start();
+    for (const node of ['w2', 'w3']) create(node, 'shop_kv-1');
+    const { code, text } = await swarm.run(line(spread(1, PER_SLOT)));
+    expect([code, text]).toEqual([1, expect.stringContaining('w2 and w3 each have a volume shop_kv-1')]);
+    await run('data assign shop_kv-1 --node w3 --yes');
+    await deploy(spread(1, PER_SLOT));
+    expect(places()).toEqual(['w3']);
+  });
+
+  it('are named if the constraints exclude their node', async () => {
+    const { deploy, create } = await start();
+    create('w3', 'shop_kv');
+    const said = await deploy(kvFile({ placement: { constraints: ['node.hostname==w2'] } }));
+    expect(said).toMatch(/warning: shop_kv on w3 .*EMPTY/);
+  });
+});
+
+describe('a spread service with one name for its volumes', () => {
+  it.each(['service scale', 'stack deploy'])('names the copy that %s leaves, and returns to it', async (way) => {
+    const { swarm, deploy, run, places } = await start();
+    const scale = (replicas: number) =>
+      way === 'service scale' ? run(`service scale shop_kv=${replicas}`) : deploy(spread(replicas));
+    await deploy(spread(1));
+    const [first = ''] = places();
+    expect(await scale(2)).toContain(`on ${first} have the files of volume shop_kv`);
+    const [, second = ''] = places();
+    swarm.files(second, 'shop_kv')?.push('row');
+    const said = await scale(1);
+    expect(said).toMatch(new RegExp(`warning: shop_kv on ${second} .*swarmctl service scale shop_kv=2`));
+    expect(said).not.toContain(`shop_kv on ${first}`);
+    expect(places()).toEqual([first]);
+    expect(await run('data ls')).toMatch(new RegExp(`shop_kv ${first} .*shop_kv ${second} `));
+    await scale(2);
+    expect(places()).toEqual([first, second]);
+  });
+
+  it('keeps its replicas on their nodes in an update, and warns if a constraint moves one', async () => {
+    const { deploy, run, places } = await start();
+    await deploy(spread(2));
+    const before = places();
+    for (let round = 0; round < 3; round++) {
+      expect(await run('service update shop_kv --force')).not.toContain('warning');
+      expect(places()).toEqual(before);
+    }
+    const said = await run(`service update shop_kv --constraint node.hostname!=${before[0]}`);
+    expect(said.match(/warning: shop_kv on \w+/g)).toEqual([`warning: shop_kv on ${before[0]}`]);
+  });
+
+  it('leaves nothing when the stack is removed with its volumes', async () => {
+    const { swarm, deploy, run } = await start();
+    await deploy(spread(1));
+    await deploy(spread(2));
+    await run('stack rm shop --volumes --yes');
+    expect(NODES.filter((node) => swarm.files(node, 'shop_kv') !== undefined)).toEqual([]);
+    expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords.all(tx)])).toEqual([]);
+  });
+});
+
+describe('another name', () => {
+  it('for a volume is warned of before the deployment and before its rollback, and nothing else is', async () => {
+    const { deploy, run, places } = await start();
+    await deploy(kvFile());
+    const [first] = places();
+    expect(await deploy(kvFile({ replicas: 2 }))).not.toContain('warning');
+    const said = await deploy(kvFile({}, { name: 'shop_kv2' }));
+    expect(said).toMatch(new RegExp(`warning: shop_kv on ${first} .*"name: shop_kv".* running`));
+    expect(await run('stack rollback shop --yes')).toMatch(/warning: shop_kv2 on .* running/);
+  });
+
+  it('for the volumes of slots names each of them', async () => {
+    const { deploy } = await start();
+    await deploy(spread(2, PER_SLOT));
+    const said = await deploy(spread(2, { name: 'other-{{.Task.Slot}}' }), 'shop', '--plan');
+    expect(said.match(/warning: shop_kv-\d on/g)).toHaveLength(2);
+    expect(said).toContain(`"name: ${PER_SLOT.name}"`);
+  });
+
+  it('for a stack names its volumes, unless they keep their names', async () => {
+    const { swarm, deploy, run, places } = await start();
+    await deploy(kvFile());
+    const [first = ''] = places();
+    swarm.files(first, 'shop_kv')?.push('row');
+    await run('stack rm shop');
+    expect(await deploy(kvFile(), 'store', '--plan')).toMatch(
+      new RegExp(`warning: shop_kv on ${first} .*"name: shop_kv"`),
+    );
+    expect(await deploy(kvFile({}, { name: 'shop_kv' }), 'store')).not.toContain('starts without');
+    expect(places('store_kv')).toEqual([first]);
+  });
+
+  it('for a stack leaves nothing of a folder that is still in its directory', async () => {
+    const { deploy, run } = await start();
+    await deploy(uploadsFile());
+    await run('stack rm shop');
+    expect(await deploy(uploadsFile(), 'store')).not.toContain('warning');
+    await run('stack rm store');
+    expect(await deploy(uploadsFile(), 'store')).not.toContain('warning');
+  });
+
+  it('for a stack serves no outdated directory, unless the file asks for it', async () => {
+    const { swarm, line, deploy, run, places } = await start();
+    await deploy(uploadsFile());
+    await run('data move shop_folder.uploads --to w2');
+    swarm.files('w2', 'shop_folder.uploads')?.push('photo');
+    await run('stack rm shop');
+    const { code, text } = await swarm.run(line(uploadsFile(), 'store'));
+    expect(code).toBe(1);
+    expect(text.replaceAll(/\s+/g, ' ')).toMatch(/\/srv\/shop\/uploads on m1 is outdated.* name: shop_folder.uploads /);
+    const chosen = await deploy(uploadsFile({ from: '/srv/shop/uploads' }), 'store', '--plan');
+    expect(chosen).toMatch(/warning: shop_folder.uploads on w2 .* is outdated/);
+    expect(await deploy(uploadsFile({ name: 'shop_folder.uploads' }), 'store')).not.toContain('outdated');
+    expect(places('store_web')).toEqual(['w2']);
+  });
+});
