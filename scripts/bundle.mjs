@@ -39,13 +39,16 @@ const requiredHttp = {
   load: { filter: { id: /^\0http\.cjs$/ }, handler: () => "module.exports = require('node:http');" },
 };
 
-const build = currentCommit();
+/** The constants that src/platform/product.ts and src/platform/storage/file-thread.ts declare, as code. */
+const define = { SWARMKIT_BUILD: JSON.stringify(currentCommit()) };
 const bundledModules = new Set();
 
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory);
+const fileThread = await inOneFile('dist/cli/swarmd-files.js', 'cjs');
+writeFileSync(`${cwd}dist/swarmd-files.cjs`, fileThread);
+define.SWARMKIT_FILE_THREAD = JSON.stringify(fileThread);
 await writeLibraries();
-writeFileSync(`${directory}/swarmd-logs.cjs`, await inOneFile('dist/cli/swarmd-logs.js', 'cjs'));
 const launcher = await inOneFile('dist/cli/compiled-code.js', 'cjs');
 for (const [name, module] of Object.entries(PROGRAMS)) {
   const [first, ...parts] = await writeParts(name, `dist/cli/${module}.js`);
@@ -107,7 +110,7 @@ async function bundle(input, output, plugins = []) {
     cwd,
     input,
     plugins: input === 'dist/cli/swarmd-network.js' ? [onlyNetworkCodecs] : plugins,
-    transform: { define: { SWARMKIT_BUILD: JSON.stringify(build) } },
+    transform: { define },
   });
   // Functions and classes keep their names, for stack traces and profiles.
   const mangle = { toplevel: true, keepNames: { function: true, class: true } };

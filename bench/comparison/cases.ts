@@ -41,6 +41,19 @@ export const CASES = {
     running: { work: '200 services of 5 tasks start', agents: 'simulated', unit: 'ms', atMost: 1 },
     written: { work: 'bytes written to disk for them', agents: 'simulated', unit: 'MiB' },
   },
+  'services-in-turn': {
+    running: { work: 'the same, created 16 at a time', agents: 'simulated', unit: 'ms', atMost: 1 },
+    own: { work: 'bytes that the manager writes for them', agents: 'simulated', unit: 'MiB', atMost: 2 },
+    written: { work: 'bytes that reach the disk', agents: 'simulated', unit: 'MiB', atMost: 2 },
+  },
+  'frozen-disk': {
+    kept: {
+      work: "of 5 tasks, those that outlast 60 s of a worker's frozen disk",
+      agents: 'real',
+      unit: 'tasks',
+      atLeast: 1,
+    },
+  },
   idle: {
     memory: { work: 'memory of a manager with 100 idle agents', agents: 'simulated', unit: 'MiB' },
   },

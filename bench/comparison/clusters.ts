@@ -1,3 +1,6 @@
+import { mkdirSync, symlinkSync } from 'node:fs';
+
+import { StateDisk } from '../../test/support/chaos/state-disk.js';
 import { words, type DockerCli } from '../../test/support/engines/docker-cli.js';
 import type { Dockerd } from '../../test/support/engines/dockerd.js';
 import { Lab } from '../../test/support/lab/lab.js';
@@ -22,6 +25,8 @@ export interface Host {
   readonly docker: DockerCli;
   /** The process ids of these daemons. */
   readonly pids: readonly number[];
+  /** The file system with all files of these daemons, if the host has its own. */
+  readonly disk: StateDisk | undefined;
 }
 
 /** A manager and workers, which all run containers. Bare engines are in no swarm. */
@@ -35,6 +40,8 @@ export interface Cluster {
 }
 
 interface TaskJson {
+  readonly ID: string;
+  readonly DesiredState: string;
   readonly Spec: { readonly ContainerSpec: { readonly Env?: readonly string[] } };
   readonly Status: { readonly State: string; readonly Err?: string };
   readonly NetworksAttachments: readonly { readonly Addresses: readonly string[] }[];
@@ -45,6 +52,7 @@ export async function withClusters<T>(
   kinds: readonly Cluster['kind'][],
   use: (clusters: readonly Cluster[], lab: Lab) => Promise<T>,
   size = 2,
+  { hasDisks = false } = {},
 ): Promise<T> {
   if (stockVersion() === undefined) throw new Error(STOCK_NEEDS);
   const lacking = missing({ dockerd: true, netns: true, cli: true });
@@ -54,7 +62,7 @@ export async function withClusters<T>(
   try {
     const network = await lab.network();
     const clusters: Cluster[] = [];
-    for (const kind of kinds) clusters.push(await startCluster(lab, network, kind, size));
+    for (const kind of kinds) clusters.push(await startCluster({ lab, network, kind, hasDisks }, size));
     // Now, while no container is among the descendants.
     const daemons = withDescendants(clusters.flatMap(({ hosts }) => hosts.flatMap(({ pids }) => pids)));
     checkPriority(daemons);
@@ -95,10 +103,19 @@ export async function untilRunning(
   }
 }
 
-async function startCluster(lab: Lab, network: TestNetwork, kind: Cluster['kind'], size: number): Promise<Cluster> {
+interface ClusterPlan {
+  readonly lab: Lab;
+  readonly network: TestNetwork;
+  readonly kind: Cluster['kind'];
+  /** Whether each host gets a file system of its own. */
+  readonly hasDisks: boolean;
+}
+
+async function startCluster(plan: ClusterPlan, size: number): Promise<Cluster> {
+  const { kind } = plan;
   // The first starts alone, so that the other engines get a copy of the image, with the same id.
-  const manager = await startHost(lab, network, kind, `${kind}-1`);
-  const starting = Array.from({ length: size - 1 }, (_, at) => startHost(lab, network, kind, `${kind}-${at + 2}`));
+  const manager = await startHost(plan, `${kind}-1`);
+  const starting = Array.from({ length: size - 1 }, (_, at) => startHost(plan, `${kind}-${at + 2}`));
   const workers = (await Promise.all(starting)) as [Host, ...Host[]];
   const { docker, dockerd, address } = manager;
   if (kind !== 'bare') {
@@ -112,13 +129,26 @@ async function startCluster(lab: Lab, network: TestNetwork, kind: Cluster['kind'
   return { kind, hosts: [manager, ...workers], docker, image: Id };
 }
 
-async function startHost(lab: Lab, network: TestNetwork, kind: Cluster['kind'], name: string): Promise<Host> {
+async function startHost({ lab, network, kind, hasDisks }: ClusterPlan, name: string): Promise<Host> {
   const { name: netns, address } = await network.namespace();
+  const directory = lab.makeDirectory('e');
+  const disk = hasDisks ? await StateDisk.mount(lab.directory, name, directory) : undefined;
   // Tests let engines collect less garbage than users do.
-  const dockerd = await lab.dockerd(name, { netns, env: { GOGC: undefined } });
+  const dockerd = await lab.dockerd(name, { netns, directory, env: { GOGC: undefined } });
   const args = ['--engine-addr', `unix://${dockerd.socketPath}`];
   const swarmd = kind === 'ours' ? lab.swarmd(name, { executor: 'docker', netns, args }) : undefined;
+  if (swarmd !== undefined && hasDisks) {
+    mkdirSync(`${directory}/swarmd`, 0o700);
+    symlinkSync(`${directory}/swarmd`, swarmd.stateDir);
+  }
   await swarmd?.start();
   const docker = lab.cli(installedClis().at(-1)?.path ?? '', swarmd ?? dockerd);
-  return { name, address, dockerd, docker, pids: [dockerd, swarmd].flatMap((daemon) => daemon?.program.pid ?? []) };
+  return {
+    name,
+    address,
+    dockerd,
+    docker,
+    disk,
+    pids: [dockerd, swarmd].flatMap((daemon) => daemon?.program.pid ?? []),
+  };
 }

@@ -7,13 +7,16 @@ import { IDLE_MS } from '../harness/quick.js';
 import { measureStart } from '../managers/start.bench.js';
 import { Surroundings, type Swarm } from '../managers/surroundings.js';
 import type { RoundsOf } from './cases.js';
-import { writtenMib } from './disk.js';
+import { writtenMib, writtenMibBy } from './disk.js';
 import { measureRounds, secondsFor } from './rounds.js';
 
 const AGENTS = 100;
 
 /** A person's calls find an idle manager. Stock needs this long to place a task. */
 const CALL_PAUSE_MS = 300;
+
+/** Our manager writes its history within a second of an event. */
+const LAST_WRITES_MS = 1_500;
 
 export function tasks(): Promise<RoundsOf<'tasks'>> {
   return withAgents(async (swarms) => {
@@ -34,6 +37,21 @@ export function services(): Promise<RoundsOf<'services'>> {
       const written = writtenMib() - before;
       await load.remove();
       return { running: shownMs, written };
+    }),
+  );
+}
+
+export function servicesInTurn(): Promise<RoundsOf<'services-in-turn'>> {
+  return withAgents((swarms) =>
+    measureRounds(swarms, { rounds: 5, warmUp: true }, async ({ load, manager }) => {
+      const pid = Number(manager.child.process.pid);
+      const before = { written: writtenMib(), own: writtenMibBy(pid) };
+      const { shownMs } = await load.create(200, 5, 16);
+      await pause(LAST_WRITES_MS);
+      const figures = { running: shownMs, own: writtenMibBy(pid) - before.own, written: writtenMib() - before.written };
+      await load.remove();
+      await pause(LAST_WRITES_MS);
+      return figures;
     }),
   );
 }

@@ -2,8 +2,9 @@
 import { stopOnSignals } from '../harness/child.js';
 import type { Part, RoundsOf } from './cases.js';
 import { deploy, largeDeploy } from './deploy.js';
+import { frozenDisk } from './frozen-disk.js';
 import { idleWorker } from './idle-worker.js';
-import { calls, failover, idle, services, startup, tasks } from './managers.js';
+import { calls, failover, idle, services, servicesInTurn, startup, tasks } from './managers.js';
 import { network } from './network.js';
 import { rolling } from './rolling.js';
 import { worker } from './worker.js';
@@ -17,6 +18,8 @@ const PARTS: { readonly [P in Part]: () => Promise<RoundsOf<P>> } = {
   'idle-worker': idleWorker,
   tasks,
   services,
+  'services-in-turn': servicesInTurn,
+  'frozen-disk': frozenDisk,
   idle,
   calls,
   startup,

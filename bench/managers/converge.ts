@@ -48,13 +48,15 @@ export class Load {
     this.#fleet = fleet;
   }
 
-  /** Creates services with this many replicas each. Sends all requests at once. */
-  create(services: number, replicas: number): Promise<Convergence> {
+  /** Creates services with this many replicas each. By default, it sends all requests at once. */
+  create(services: number, replicas: number, atATime = services): Promise<Convergence> {
     return this.#measure(services * replicas, async (mark) => {
-      const names = Array.from({ length: services }, (_, index) => `service-${mark}-${index}`);
-      await Promise.all(
-        names.map((name) => this.#manager.api.post('/services/create', serviceSpec(name, replicas, mark, 0))),
-      );
+      const names = Array.from({ length: services }, (_, index) => `service-${mark}-${index}`).values();
+      const createRest = async (): Promise<void> => {
+        for (const name of names)
+          await this.#manager.api.post('/services/create', serviceSpec(name, replicas, mark, 0));
+      };
+      await Promise.all(Array.from({ length: atATime }, createRest));
     });
   }
 

@@ -40,8 +40,8 @@ export class DiscardingDisk implements Disk {
         if (end > KEPT_BYTES && position < size) throw notKept(path);
         return head.slice(position, Math.max(position, end));
       },
-      write: async (position, chunks) => {
-        this.#write(path, position, chunks);
+      write: async (position, chunks, zeroBytes = 0) => {
+        this.#write(path, position, zeroBytes === 0 ? chunks : [...chunks, new Uint8Array(zeroBytes)]);
         // Like a real disk, let the event loop run in between.
         await pause();
       },

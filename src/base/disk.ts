@@ -15,8 +15,8 @@ export interface DiskFile {
   size(): Promise<number>;
   /** Up to `length` bytes from `position`; shorter only at the end of the file. */
   read(position: number, length: number): Promise<Uint8Array>;
-  /** Writes all chunks one after the other from `position`. */
-  write(position: number, chunks: readonly Uint8Array[]): Promise<void>;
+  /** Writes all chunks one after the other from `position`, and then this many zeros as room for later writes. */
+  write(position: number, chunks: readonly Uint8Array[], zeroBytes?: number): Promise<void>;
   truncate(length: number): Promise<void>;
   /** Makes what was written durable (fdatasync). */
   sync(): Promise<void>;

@@ -1,4 +1,5 @@
 import { openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { getHeapSpaceStatistics } from 'node:v8';
@@ -31,16 +32,16 @@ type ProgramFile = (require: NodeJS.Require, path: string, exports: object) => v
 export function runProgram(path: string, parts: readonly string[], saveAfterMs = SAVE_AFTER_MS): void {
   // An update replaces the files of a program that runs. Open files stay readable.
   const opened = new Map(parts.map((name) => join(dirname(path), name)).map((part) => [part, openSync(part, 'r')]));
-  let unsaved: CompiledScript[] = [];
+  const unsaved = new Set<CompiledScript>();
   const loaded = new Map<string, object>();
-  const save = (): void => {
-    if (unsaved.length === 0) return;
+  process.on('exit', () => {
     const bytes = compiledBytes();
-    for (const script of unsaved) script.save(bytes);
-    unsaved = [];
-  };
-  process.on('exit', save);
-  const saving = setTimeout(save, saveAfterMs).unref();
+    for (const script of unsaved) script.saveAtExit(bytes);
+  });
+  const saving = setTimeout(() => {
+    const bytes = compiledBytes();
+    for (const script of unsaved) void script.save(bytes).then(() => unsaved.delete(script));
+  }, saveAfterMs).unref();
   load(path);
 
   function load(file: string): object {
@@ -49,7 +50,7 @@ export function runProgram(path: string, parts: readonly string[], saveAfterMs =
     const exports = {};
     loaded.set(file, exports);
     const script = new CompiledScript(file, opened.get(file));
-    unsaved.push(script);
+    unsaved.add(script);
     saving.refresh();
     const outside = createRequire(file);
     const require = (id: string): unknown => (id.startsWith('./') ? load(join(dirname(file), id)) : outside(id));
@@ -67,11 +68,14 @@ function compiledBytes(): number {
 class CompiledScript {
   readonly code: Script;
   readonly #savedPath: string;
+  /** The file is replaced atomically by this one, because other runs may be reading it. */
+  readonly #nextPath: string;
   /** The size of all compiled code in the run that saved this script. */
   readonly #savedBytes: number;
 
   constructor(path: string, opened: number | undefined) {
     this.#savedPath = `${path}.compiled`;
+    this.#nextPath = `${this.#savedPath}.${process.pid}`;
     const saved = read(this.#savedPath);
     // V8 rejects code that was compiled by another version, for another processor or with other flags.
     this.code = new Script(readFileSync(opened ?? path, 'utf8'), {
@@ -81,9 +85,37 @@ class CompiledScript {
     this.#savedBytes = saved === undefined || this.code.cachedDataRejected === true ? 0 : saved.bytes;
   }
 
-  /** Saves the compiled code, if the run has compiled much more than the one that saved it last. */
-  save(bytes: number): void {
-    if (bytes > WORTH_SAVING * this.#savedBytes) replace(this.#savedPath, bytes, this.code.createCachedData());
+  /** Does not block a program that runs on, whose disk may stall. Does nothing if this user may not write there. */
+  async save(bytes: number): Promise<void> {
+    if (!this.#isWorthSaving(bytes)) return;
+    try {
+      await writeFile(this.#nextPath, this.#content(bytes));
+      await rename(this.#nextPath, this.#savedPath);
+    } catch {
+      await rm(this.#nextPath, { force: true }).catch(() => undefined);
+    }
+  }
+
+  saveAtExit(bytes: number): void {
+    if (!this.#isWorthSaving(bytes)) return;
+    try {
+      writeFileSync(this.#nextPath, this.#content(bytes));
+      renameSync(this.#nextPath, this.#savedPath);
+    } catch {
+      rmSync(this.#nextPath, { force: true });
+    }
+  }
+
+  /** Whether the run has compiled much more than the one that saved this script last. */
+  #isWorthSaving(bytes: number): boolean {
+    return bytes > WORTH_SAVING * this.#savedBytes;
+  }
+
+  #content(bytes: number): Buffer {
+    const head = Buffer.alloc(HEAD_BYTES);
+    head.writeDoubleLE(bytes);
+    const code = this.code.createCachedData();
+    return Buffer.concat([head, code, checksumOf(code)]);
   }
 }
 
@@ -101,17 +133,4 @@ function checksumOf(code: Buffer): Buffer {
   const checksum = Buffer.alloc(CHECKSUM_BYTES);
   checksum.writeUInt32LE(crc32(code));
   return checksum;
-}
-
-/** Replaces a file atomically, because other runs may be reading it. Does nothing if this user may not write there. */
-function replace(path: string, bytes: number, code: Buffer): void {
-  const next = `${path}.${process.pid}`;
-  const head = Buffer.alloc(HEAD_BYTES);
-  head.writeDoubleLE(bytes);
-  try {
-    writeFileSync(next, Buffer.concat([head, code, checksumOf(code)]));
-    renameSync(next, path);
-  } catch {
-    rmSync(next, { force: true });
-  }
 }

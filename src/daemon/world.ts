@@ -23,7 +23,7 @@ import {
   type EngineTls,
 } from '../platform/index.js';
 import { nodeLogs } from '../platform/log-store/node-logs.js';
-import { SqliteHistoryFile } from '../platform/storage/history-file.js';
+import { historyInThread } from '../platform/storage/history-thread.js';
 import { kernelBootId } from '../platform/system/proc.js';
 import { PRODUCT_VERSION, SWARMD_PATH } from '../platform/product.js';
 import { lastCrashMs } from './crash-record.js';
@@ -119,7 +119,7 @@ export async function createWorld(flags: DaemonSettings, given: WorldDeps): Prom
       https: new NodeHttpsClient(),
       credentialHelpers: new NodeCredentialHelpers(),
       poster: new NodeHttpPoster(),
-      history: { openFile: (path) => new SqliteHistoryFile(path, clock), bootId: kernelBootId() },
+      history: { openFile: (path) => historyInThread(path, clock), bootId: kernelBootId() },
       supervisor: new Supervisor({ clock, log }, lastCrashMs(flags.stateDir)),
       outsideWeb: new NodeOutsideWeb(),
       aead: new AesGcm(),
@@ -127,7 +127,7 @@ export async function createWorld(flags: DaemonSettings, given: WorldDeps): Prom
       executor,
       loadManager: () => import('../node/manager-code.js'),
       secretDrivers: new PluginSecretDrivers({}, managed === undefined ? {} : { managed }),
-      openDatabase: (path) => new SqliteAgentDatabase(path, clock),
+      openDatabase: (path) => new SqliteAgentDatabase(path, clock).open(),
       openLogs: (path) => nodeLogs(path, { clock }),
       hostAddress,
       loopDelay: new EventLoopDelay(LOOP_RESOLUTION_MS),

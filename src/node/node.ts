@@ -72,7 +72,7 @@ export interface NodeDeps extends HostDeps {
   /** Imports `manager-code.js`. The simulator has it loaded already, because a real import takes real time. */
   readonly loadManager: () => Promise<typeof ManagerCode>;
   /** Opens the agent's database at this path. */
-  readonly openDatabase: (path: string) => AgentDatabase;
+  readonly openDatabase: (path: string) => AgentDatabase | Promise<AgentDatabase>;
   /** Opens the stored logs at this path. Without them, logs end with their containers. */
   readonly openLogs?: (path: string) => LogStore;
   /**
@@ -269,7 +269,7 @@ export class Node implements SwarmNode {
     if (identity.security.peer.role === 'swarm-manager') await this.#deps.loadManager();
     const workerDir = `${this.#options.stateDir}/worker`;
     await makeDurableDirectory(this.#deps.disk, workerDir, DIRECTORY_MODE);
-    const database = this.#deps.openDatabase(`${workerDir}/tasks.db`);
+    const database = await this.#deps.openDatabase(`${workerDir}/tasks.db`);
     const logStore = this.#deps.openLogs?.(`${workerDir}/logs.db`);
     try {
       const life = this.#createLife(identity.security, { database, logStore }, connector);

@@ -24,4 +24,3 @@ export const API_VERSION = '1.55';
 export const MIN_API_VERSION = '1.24';
 
 export const COPY_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-copy.cjs', import.meta.url));
-export const LOGS_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-logs.cjs', import.meta.url));

@@ -237,8 +237,8 @@ class SimFile implements DiskFile {
     return this.node.read(position, position + length);
   }
 
-  async write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
-    const data = dataOf(chunks);
+  async write(position: number, chunks: readonly Uint8Array[], zeroBytes = 0): Promise<void> {
+    const data = dataOf(zeroBytes === 0 ? chunks : [...chunks, new Uint8Array(zeroBytes)]);
     try {
       await this.#begin('write');
     } catch (error) {

@@ -18,8 +18,6 @@ const SEGMENT_BYTES_MAX = 16 * 2 ** 20;
  */
 const GROWTH_BYTES = 2 ** 20;
 
-const ZEROS = new Uint8Array(GROWTH_BYTES);
-
 /** Maximum size of one read from a file, in bytes. */
 const READ_BYTES_MAX = 2 ** 20;
 
@@ -250,7 +248,7 @@ export class SegmentLog {
       const tail = this.#tail;
       const start = tail.end;
       const bytes = encodeBatch(records, this.#nextBatch, tail.segment.salt);
-      await tail.file.write(start, this.#withGrowth(tail, bytes));
+      await tail.file.write(start, [bytes], this.#grow(tail, bytes));
       tail.end += bytes.length;
       this.#nextBatch++;
       this.#state = { kind: 'idle' };
@@ -262,12 +260,13 @@ export class SegmentLog {
     }
   }
 
-  #withGrowth(tail: Tail, bytes: Uint8Array): readonly Uint8Array[] {
+  /** Returns the number of zeros to write after this batch. */
+  #grow(tail: Tail, bytes: Uint8Array): number {
     const end = tail.end + bytes.length;
-    if (end <= tail.allocated) return [bytes];
+    if (end <= tail.allocated) return 0;
     const growth = Math.max(0, Math.min(this.#options.growthBytes, this.#options.segmentBytesMax - end));
     tail.allocated = end + growth;
-    return growth === 0 ? [bytes] : [bytes, growth > ZEROS.length ? new Uint8Array(growth) : ZEROS.subarray(0, growth)];
+    return growth;
   }
 
   async #cut(): Promise<void> {

@@ -47,6 +47,7 @@ export class LeadershipTransfer {
       electionMs: member.electionMs,
       heldMs,
       writingMs: member.appends.busyMs,
+      isOvertaken: member.appends.busyMs > 0 && this.#isOvertaken(),
       applyingMs: member.applies.busyMs,
     });
     if (reason === undefined) return;
@@ -71,6 +72,11 @@ export class LeadershipTransfer {
     const best = this.#best();
     if (best !== undefined) return best;
     throw new SwarmError(Code.FAILED_PRECONDITION, 'no other manager can be reached to take over the leadership');
+  }
+
+  #isOvertaken(): boolean {
+    const { commit, progress } = this.#member.core.ask((raw) => raw.status());
+    return commit > (progress.get(this.#member.id)?.match ?? commit);
   }
 
   #best(): RaftId | undefined {

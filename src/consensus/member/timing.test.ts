@@ -59,11 +59,12 @@ describe('ticks', () => {
 });
 
 describe('a stuck leader', () => {
-  const well = { nowMs: 0, electionMs: 1_000, heldMs: 0, writingMs: 0, applyingMs: 0 };
+  const well = { nowMs: 0, electionMs: 1_000, heldMs: 0, writingMs: 0, isOvertaken: false, applyingMs: 0 };
 
   it.each([
     ['its event loop was held', { heldMs: 1_000 }, 'event loop'],
     ['its disk hangs', { writingMs: 30_000 }, 'disk'],
+    ['a quorum writes without it', { writingMs: 3_000, isOvertaken: true }, 'disk'],
     ['its state stands still', { applyingMs: 30_000 }, 'applied'],
   ])('hands over when %s', (_, hindrance, text) => {
     expect(new StuckLeader().decide({ ...well, ...hindrance })).toContain(text);

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 
 import {
@@ -39,6 +38,7 @@ import {
 } from '../../base/index.js';
 import type { ContainerInspect } from '../../platform/docker-client/index.js';
 import { makeDirectories } from '../../platform/storage/make-directory.js';
+import { pathExists } from '../../platform/storage/path-exists.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { oneOffOf } from '../../specs/job-kinds.js';
 import { isPreviewTask } from '../../specs/labels.js';
@@ -336,7 +336,7 @@ export class DockerController implements Controller {
   }
 
   async #startCreated(container: ContainerInspect, signal: AbortSignal): Promise<void> {
-    this.#checkBindSources();
+    await this.#checkBindSources();
     await this.#steps.beforeStart(signal);
     await this.#client?.untilAttached(signal);
     if (!container.Config.Tty)
@@ -411,7 +411,7 @@ export class DockerController implements Controller {
     const version = await this.#engine.client.version(signal);
     checkMountVersions(mounts, version);
     for (const source of this.#engine.sharedFiles ? uncreatedSources(mounts, version) : []) {
-      if (!existsSync(source)) await makeDirectories(source, 0o755);
+      if (!(await pathExists(source))) await makeDirectories(source, 0o755);
     }
     await this.#networks.make(signal);
     for (const body of volumeRequests(mounts)) {
@@ -589,14 +589,12 @@ export class DockerController implements Controller {
     }
   }
 
-  #checkBindSources(): void {
+  async #checkBindSources(): Promise<void> {
     if (!this.#engine.sharedFiles) return;
-    const missing = containerSpec(this.#task).mounts.find(
-      ({ type, source, bindOptions }) =>
-        // With `createmountpoint`, the engine creates the source when the container starts.
-        type === Mount_Type.BIND && bindOptions?.createmountpoint !== true && !existsSync(source),
-    );
-    if (missing === undefined) return;
-    throw new SwarmError(Code.INVALID_ARGUMENT, `invalid bind mount source, source path not found: ${missing.source}`);
+    for (const { type, source, bindOptions } of containerSpec(this.#task).mounts) {
+      // With `createmountpoint`, the engine creates the source when the container starts.
+      if (type !== Mount_Type.BIND || bindOptions?.createmountpoint === true || (await pathExists(source))) continue;
+      throw new SwarmError(Code.INVALID_ARGUMENT, `invalid bind mount source, source path not found: ${source}`);
+    }
   }
 }

@@ -1,5 +1,6 @@
-import { closeSync, openSync, readFileSync, watch, writeSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, watch, write } from 'node:fs';
 import { dirname } from 'node:path';
+import { promisify } from 'node:util';
 
 import { isIngressNetwork } from '../../api/index.js';
 import type { NetworkUse } from './networks.js';
@@ -27,9 +28,10 @@ export function ownHostsOf(uses: readonly NetworkUse[]): Pick<OwnHosts, 'hidden'
  * would mislead them. The engine writes the file shortly before the first process runs.
  */
 export async function startWithOwnHosts(own: OwnHosts, start: () => Promise<void>): Promise<void> {
-  using _ = follow(dirname(own.file), () => repair(own));
+  // The last repair reports what fails.
+  using _ = follow(dirname(own.file), () => void repair(own).catch(() => undefined));
   await start();
-  repair(own);
+  await repair(own);
 }
 
 /** The first address of the hostname in a container's hosts file. A server that listens on that name takes this one. */
@@ -54,25 +56,35 @@ function follow(directory: string, onChange: () => void): Disposable {
   }
 }
 
-/** Corrects the hosts file in place. Lines keep their lengths, because the engine may be adding others. */
-function repair({ file, hostname, hidden }: OwnHosts): void {
+/**
+ * Corrects the hosts file in place. Lines keep their lengths, because the engine may be adding others. The file is read
+ * at once, to be ahead of the container's first process. It was just written, so only a write can wait for the disk.
+ */
+async function repair({ file, hostname, hidden }: OwnHosts): Promise<void> {
   let descriptor: number;
   try {
     descriptor = openSync(file, 'r+');
   } catch {
     return;
   }
+  const writes: Promise<unknown>[] = [];
   try {
     let at = 0;
     for (const line of readFileSync(descriptor, 'latin1').split('\n')) {
       const [, mapped = '', address = '', name] = /^(::ffff:)?(\d+\.\d+\.\d+\.\d+)\t(\S+)/.exec(line) ?? [];
       const isOwn = name === hostname || name?.startsWith(`${hostname}.`) === true;
-      if (isOwn && address === hidden) writeSync(descriptor, '#', at);
+      if (isOwn && address === hidden) writes.push(writeAt(descriptor, '#', at));
       // Engine 28 writes addresses from outside its pools as IPv6.
-      else if (isOwn && mapped !== '') writeSync(descriptor, address + ' '.repeat(mapped.length), at);
+      else if (isOwn && mapped !== '') writes.push(writeAt(descriptor, address + ' '.repeat(mapped.length), at));
       at += line.length + 1;
     }
+    await Promise.all(writes);
   } finally {
+    await Promise.allSettled(writes);
     closeSync(descriptor);
   }
+}
+
+function writeAt(descriptor: number, text: string, position: number): Promise<unknown> {
+  return promisify(write)(descriptor, text, position);
 }

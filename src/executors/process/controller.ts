@@ -31,6 +31,7 @@ import {
 import type { ContainerStatus, LogSubscriptionOptions, PortStatus, Task } from '../../api/index.js';
 import { Code, LinkedController, SwarmError, canceled, sleep } from '../../base/index.js';
 import { makeDirectories } from '../../platform/storage/make-directory.js';
+import { pathExists } from '../../platform/storage/path-exists.js';
 import type { SentPart, TunnelPart } from '../../rpc/index.js';
 import { TaskCommands } from './commands.js';
 import { readLog } from './log-reader.js';
@@ -186,7 +187,7 @@ export class ProcessController implements Controller {
     await this.#host.ready();
     const plan = await this.#loadPlan();
     if (plan !== undefined && (plan.bootId === bootId() || (await this.#supervisor.isStarted()))) return;
-    if (isStandingBy(this.#task)) this.#checkBindSources();
+    if (isStandingBy(this.#task)) await this.#checkBindSources();
     signal.throwIfAborted();
     await makeDirectories(this.#paths.dir, 0o700);
     this.#plan = await makePlan(this.#task, this.#dependencies, this.#host, this.#paths, signal);
@@ -199,7 +200,7 @@ export class ProcessController implements Controller {
     }
     if (!(await this.#supervisor.isStarted())) {
       await this.#prepare(signal);
-      this.#checkBindSources();
+      await this.#checkBindSources();
       await this.#host.ports.check(this.#plan?.ports ?? []);
       signal.throwIfAborted();
       await this.#supervisor.start(this.#plan?.environment ?? {});
@@ -220,15 +221,10 @@ export class ProcessController implements Controller {
     return this.#plan;
   }
 
-  #checkBindSources(): void {
-    const missing = containerSpec(this.#task).mounts.find(
-      ({ type, source }) => type === Mount_Type.BIND && !existsSync(source),
-    );
-    if (missing !== undefined) {
-      throw new SwarmError(
-        Code.INVALID_ARGUMENT,
-        `invalid bind mount source, source path not found: ${missing.source}`,
-      );
+  async #checkBindSources(): Promise<void> {
+    for (const { type, source } of containerSpec(this.#task).mounts) {
+      if (type !== Mount_Type.BIND || (await pathExists(source))) continue;
+      throw new SwarmError(Code.INVALID_ARGUMENT, `invalid bind mount source, source path not found: ${source}`);
     }
   }
 

@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs';
 import { stat, writeFile } from 'node:fs/promises';
 
 import type { Dependencies } from '../../agent/exec/index.js';
@@ -11,6 +10,7 @@ import { capabilitySet, ownCapabilities } from './capabilities.js';
 import { checkBelowDirectory, dependencyFiles, writeDependencyFiles } from '../dependency-files.js';
 import { checkKept } from '../kept-in-memory.js';
 import { makeDirectories } from '../../platform/storage/make-directory.js';
+import { pathExists } from '../../platform/storage/path-exists.js';
 import { aboutOwnProcess } from '../../platform/system/proc.js';
 import { taskEnvironment, withVariables } from './environment.js';
 import { findExecutable } from './executable.js';
@@ -213,7 +213,7 @@ function checkOomScore(oomScoreAdj: bigint): void {
 
 async function makeMountpoints({ mounts }: ContainerSpec): Promise<void> {
   for (const { source, bindOptions } of mounts) {
-    if (bindOptions?.createmountpoint === true && !existsSync(source)) await makeDirectories(source);
+    if (bindOptions?.createmountpoint === true && !(await pathExists(source))) await makeDirectories(source);
   }
 }
 

@@ -1,6 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { renameSync } from 'node:fs';
-import { appendFile, open, rm, stat } from 'node:fs/promises';
+import { appendFile, open, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { LogStream } from '../../api/index.js';
@@ -58,6 +57,8 @@ export class TaskLog {
   readonly #listeners = new Set<() => void>();
   /** Reads since the last change, by position: a thousand followers cost the disk as much as one. */
   readonly #shared = new Map<string, Promise<LogPart>>();
+  /** The last rotation. Until it has ended, a reader cannot tell the generation of the file that it has opened. */
+  #rotation: Promise<void> | undefined;
   readonly #current: string;
   readonly #previous: string;
 
@@ -97,15 +98,20 @@ export class TaskLog {
     const length = Buffer.byteLength(text);
     this.#size ??= await sizeOf(this.#current);
     if (this.#size > 0 && this.#size + length > this.fileBytesMax) {
-      // Rename and count without a pause in between, because readers compare generations after opening a file.
-      renameSync(this.#current, this.#previous);
-      this.#generation++;
-      this.#size = 0;
+      const rotation = this.#rotate();
+      this.#rotation = rotation.catch(() => undefined);
+      await rotation;
     }
     await appendFile(this.#current, text, { mode: 0o600 });
     this.#size += length;
     this.#shared.clear();
     this.notify();
+  }
+
+  async #rotate(): Promise<void> {
+    await rename(this.#current, this.#previous);
+    this.#generation++;
+    this.#size = 0;
   }
 
   /** The position after the newest record. */
@@ -145,6 +151,7 @@ export class TaskLog {
       const path = generation === this.#generation ? this.#current : this.#previous;
       const before = this.#generation;
       const chunk = await readChunk(path, cursor.offset);
+      await this.#rotation;
       if (this.#generation !== before) {
         if (generation < this.#generation - 1) cursor = this.start;
         continue;

@@ -1,110 +1,91 @@
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { create, LogSearchSchema } from '../../api/index.js';
-import { Code, HOUR_MS, MINUTE_MS, NEVER, SECOND_MS, sleep } from '../../base/index.js';
+import { Code, HOUR_MS, MINUTE_MS, NEVER } from '../../base/index.js';
 import { NodeSearch } from '../../features/logs/agent/node-search.js';
 import { BlockWriter } from '../../features/logs/model/block.js';
+import { DEFAULT_LIMITS, type Limits, type LogStore } from '../../features/logs/model/log-store.js';
 import { SimClock } from '../../sim/clock.js';
 import { logFile } from './log-file.js';
-import { callOn, type LogCalls } from './log-thread.js';
-import { nodeLogs } from './node-logs.js';
+import { nodeLogs, Printing } from './node-logs.js';
 
 const TASK = { id: 'task', name: 'web', stack: 'shop', service: 'web', slot: 1 };
 
-/** A second connection to the file stands in for the thread. */
 function open() {
   const directory = mkdtempSync(`${tmpdir()}/node-logs-`);
   const path = `${directory}/logs.db`;
   const clock = new SimClock();
-  const disk = { delayMs: 0, fileBytes: 0, isBroken: false };
-  const threads: string[] = [];
-  const startThread = (): LogCalls => {
-    threads.push('starts');
-    const file = logFile(path, clock, () => true);
-    const close = async (): Promise<void> => {
-      threads.push('ends');
-      await file.close();
-    };
-    return { call: (method, given) => callOn(file, method, given), close };
-  };
-  const tryDisk = async (): Promise<number> => {
-    if (disk.isBroken) throw new Error('no space left on device');
-    if (disk.delayMs > 0) await sleep(clock, disk.delayMs, NEVER);
-    return disk.fileBytes;
-  };
-  const store = nodeLogs(path, { clock, startThread, tryDisk });
+  const file = logFile(path, clock, () => true);
+  const trims = vi.spyOn(file, 'trim');
+  const store = nodeLogs(path, { clock, file });
   onTestFinished(() => store.close().then(() => rmSync(directory, { recursive: true })));
-  const printed: string[] = [];
-  const print = (bytes = 10): Promise<void> => {
-    const text = `${printed.length}`.padEnd(bytes, '.');
-    const block = new BlockWriter();
-    block.add({ seconds: printed.push(text), nanos: 0, isError: false, data: Buffer.from(text) });
-    return store.append(TASK, block, {});
-  };
-  const search = async (): Promise<readonly string[]> => {
-    const asked = create(LogSearchSchema, { services: [TASK.service] });
-    const pages = await Array.fromAsync(new NodeSearch(asked, store, [], clock, NEVER).pages());
-    return pages.flatMap(({ lines }) => lines.map(({ data }) => Buffer.from(data).toString()));
-  };
-  return { path, clock, disk, threads, store, printed, print, search };
-}
-
-it('needs neither a file nor a thread for tasks that print nothing', async () => {
-  const { path, threads, store } = open();
-  expect(await store.extent(TASK.id)).toBeUndefined();
-  await store.trim(0, undefined);
-  await store.removeStack(TASK.stack);
-  expect([existsSync(path), threads]).toEqual([false, []]);
-});
-
-it('stores quiet tasks without a thread, and has one only for a while after a search', async () => {
-  const { clock, threads, store, printed, print, search } = open();
-  const printFor = async (durationMs: number): Promise<void> => {
+  /** Trims every minute, as the agent does. Returns how many of these trims have reached the file. */
+  const trimFor = async (durationMs: number, limits?: Limits): Promise<number> => {
+    trims.mockClear();
     for (let passedMs = 0; passedMs < durationMs; passedMs += MINUTE_MS) {
-      await store.trim(0, undefined);
-      await print(30_000);
+      await store.trim(clock.nowMs(), limits);
       await clock.advance(MINUTE_MS);
     }
+    return trims.mock.calls.length;
   };
-  await printFor(HOUR_MS);
-  expect(threads).toEqual([]);
-  expect(await search()).toEqual(printed);
-  await printFor(20 * MINUTE_MS);
-  expect(threads).toEqual(['starts']);
-  await printFor(20 * MINUTE_MS);
-  expect(threads).toEqual(['starts', 'ends']);
-  expect(await search()).toEqual(printed);
+  return { path, clock, store, trimFor };
+}
+
+function print(store: LogStore, text: string): Promise<void> {
+  const writer = new BlockWriter();
+  writer.add({ seconds: 1, nanos: 0, isError: false, data: Buffer.from(text) });
+  return store.append(TASK, { firstMs: writer.firstMs, lastMs: writer.lastMs, data: writer.data }, {});
+}
+
+it('needs no file for tasks that print nothing', async () => {
+  const { path, store, trimFor } = open();
+  expect(await store.extent(TASK.id)).toBeUndefined();
+  expect(await trimFor(MINUTE_MS)).toBe(0);
+  await store.removeStack(TASK.stack);
+  expect(existsSync(path)).toBe(false);
 });
 
-it('hands a flood over to the thread, and stores each line once', async () => {
-  const { threads, printed, print, search } = open();
-  await Promise.all(Array.from({ length: 40 }, () => print(50_000)));
-  expect(threads).toEqual(['starts']);
-  expect(await search()).toEqual(printed);
+it('trims the file once an hour, or as often as its limits need', async () => {
+  const { store, trimFor } = open();
+  await print(store, 'one');
+  expect(await trimFor(150 * MINUTE_MS)).toBe(3);
+  expect(await trimFor(10 * MINUTE_MS, { ...DEFAULT_LIMITS, bytesMax: 2 ** 20 })).toBe(1);
+  expect(await trimFor(10 * MINUTE_MS, { ...DEFAULT_LIMITS, keepMs: HOUR_MS })).toBe(10);
 });
 
-it.each([
-  ['the disk is slow', { delayMs: SECOND_MS }],
-  ['the disk fails', { isBroken: true }],
-  ['the file is large', { fileBytes: 2 ** 30 }],
-])('leaves even a single line to the thread if %s', async (_, change) => {
-  const { clock, disk, threads, printed, print, search } = open();
-  await print();
-  await clock.advance(MINUTE_MS);
-  Object.assign(disk, change);
-  await Promise.all([print(), print(), clock.advance(MINUTE_MS)]);
-  expect(threads).toEqual(['starts']);
-  expect(await search()).toEqual(printed);
+it('looks at a damaged file with each trim, until it is deleted', async () => {
+  const { path, clock, store } = open();
+  writeFileSync(path, 'no database'.repeat(100));
+  const trim = () => store.trim(clock.nowMs(), undefined);
+  expect([await trim(), await trim()]).toEqual([`${path}.damaged`, `${path}.damaged`]);
+  rmSync(`${path}.damaged`);
+  expect(await trim()).toBeUndefined();
 });
 
-it('stores what was given before it closes, and refuses what comes later', async () => {
-  const { path, clock, store, print } = open();
-  await Promise.all([print(), store.close()]);
-  await expect(print()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
-  const file = logFile(path, clock);
-  expect(await file.extent(TASK.id)).toMatchObject({ firstMs: SECOND_MS });
-  await file.close();
+it('takes printing for steady from its third minute on, until a minute has no lines', async () => {
+  const clock = new SimClock();
+  const printing = new Printing(clock);
+  const seen: boolean[] = [];
+  for (const prints of [true, true, true, true, false, false, true]) {
+    if (prints) printing.note();
+    seen.push(printing.isSteady);
+    await clock.advance(MINUTE_MS);
+  }
+  expect(seen).toEqual([false, false, true, true, true, false, false]);
+});
+
+it('stores in its thread what was given before it closes, and refuses what comes later', async () => {
+  const { path, clock } = open();
+  const store = nodeLogs(path, { clock });
+  await Promise.all([print(store, 'one'), store.close()]);
+  await expect(print(store, 'two')).rejects.toMatchObject({ code: Code.UNAVAILABLE });
+
+  const next = nodeLogs(path, { clock });
+  const asked = create(LogSearchSchema, { services: [TASK.service] });
+  const pages = await Array.fromAsync(new NodeSearch(asked, next, [], clock, NEVER).pages());
+  await next.close();
+  expect(pages.flatMap(({ lines }) => lines.map(({ data }) => Buffer.from(data).toString()))).toEqual(['one']);
 });

@@ -1,160 +1,120 @@
-import { existsSync } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { HOUR_MS, MINUTE_MS, type Clock } from '../../base/index.js';
+import { DEFAULT_LIMITS, type Limits, type LogStore } from '../../features/logs/model/log-store.js';
+import { FileThread } from '../storage/file-thread.js';
+import { pathExists } from '../storage/path-exists.js';
 
-import { Code, errorText, MINUTE_MS, OneAtATime, SECOND_MS, SwarmError, type Clock } from '../../base/index.js';
-import type { Block, LogStore } from '../../features/logs/model/log-store.js';
-import { logFile } from './log-file.js';
-import { callOn, LogThread, type LogCalls } from './log-thread.js';
+/** Expired lines stay for at most this long, and this share of their age limit. */
+const TRIM_PAUSE_MS_MAX = HOUR_MS;
+const TRIM_PAUSE_SHARE_MAX = 0.01;
 
-/** Tasks that together print more in a minute are a flood. */
-const QUIET_BYTES_PER_MINUTE_MAX = 2 ** 20;
-
-/** In a larger file, one deletion can take a second. */
-const SMALL_FILE_BYTES_MAX = 32 * 2 ** 20;
-
-/** A disk is slow if a write takes longer. That is a quarter of the shortest timeout of an election. */
-const QUICK_MS_MAX = 250;
-
-/** The calls of one round, such as a block of each task, share one look at the disk. */
-const LOOK_VALID_MS = SECOND_MS;
-
-/** How long the thread stays after it was last needed. Its start takes as much processor time as two idle minutes. */
-const THREAD_STAYS_MS = 30 * MINUTE_MS;
-
-const SEARCHES: ReadonlySet<keyof LogStore> = new Set(['contents', 'scan', 'gaps']);
+/** The lines of quiet tasks are stored every minute. A longer pause means that they have printed nothing. */
+const PRINTING_PAUSE_MS_MAX = 1.5 * MINUTE_MS;
 
 export interface NodeLogsDeps {
   readonly clock: Clock;
-  readonly startThread?: (path: string) => LogCalls;
-  /** Waits for a write to the file's disk, without blocking this thread. Returns the file's size. */
-  readonly tryDisk?: (path: string) => Promise<number>;
+  /** Default: `logFile` in a thread of its own. */
+  readonly file?: LogStore;
 }
 
-/**
- * The stored logs of a node. The main thread stores the few lines of quiet tasks. Whatever could delay a heartbeat goes
- * to a thread, which takes 10 MiB: a search, a flood, a large file, and everything while the disk is slow.
- */
+/** The stored logs of a node. While its tasks print nothing, it seldom needs the file, and so has no thread for it. */
 export function nodeLogs(path: string, deps: NodeLogsDeps): LogStore {
-  const logs = new NodeLogs(path, deps);
+  const { clock } = deps;
+  const printing = new Printing(clock);
+  const file = deps.file ?? logsInThread(path, clock, () => printing.isSteady);
+  const logs = new NodeLogs(path, file, clock);
   return {
-    append: (...given) => logs.call('append', given),
-    addGap: (...given) => logs.call('addGap', given),
-    contents: (...given) => logs.call('contents', given),
-    scan: (...given) => logs.call('scan', given),
-    gaps: (...given) => logs.call('gaps', given),
-    // A node whose tasks have never printed a line needs no file.
-    extent: (...given) => logs.callIfStored('extent', given),
-    removeStack: (...given) => logs.callIfStored('removeStack', given),
-    trim: (...given) => logs.callIfStored('trim', given),
-    trimmedMs: () => logs.callIfStored('trimmedMs', []),
-    close: () => logs.close(),
+    append: (...given) => {
+      printing.note();
+      return logs.use().append(...given);
+    },
+    addGap: (...given) => logs.use().addGap(...given),
+    contents: (...given) => logs.use().contents(...given),
+    scan: (...given) => logs.use().scan(...given),
+    gaps: (...given) => logs.use().gaps(...given),
+    extent: (taskId) => logs.ifStored(() => file.extent(taskId)),
+    removeStack: (stack) => logs.ifStored(() => file.removeStack(stack)),
+    trim: (nowMs, limits) => logs.ifStored(() => logs.trim(nowMs, limits)),
+    trimmedMs: () => logs.ifStored(() => file.trimmedMs()),
+    close: () => file.close(),
   };
 }
 
-/** Both threads use the same file, but never at the same time, so that calls take effect in their order. */
-class NodeLogs {
-  readonly #file: LogStore;
-  readonly #turns = new OneAtATime();
-  #thread: LogCalls | undefined;
-  #threadUntilMs = -Infinity;
-  #lookedMs = -Infinity;
-  #minute = { startMs: -Infinity, bytes: 0 };
-  #hasFile = false;
-  #isClosed = false;
+function logsInThread(path: string, clock: Clock, isNeededSoon: () => boolean): LogStore {
+  const thread = new FileThread<LogStore>({ kind: 'logs', path, isNeededSoon }, clock);
+  return {
+    append: thread.method('append'),
+    addGap: thread.method('addGap'),
+    contents: thread.method('contents'),
+    scan: thread.method('scan'),
+    gaps: thread.method('gaps'),
+    extent: thread.method('extent'),
+    removeStack: thread.method('removeStack'),
+    trim: thread.method('trim'),
+    trimmedMs: thread.method('trimmedMs'),
+    close: () => thread.close(),
+  };
+}
 
-  constructor(
-    private readonly path: string,
-    private readonly deps: NodeLogsDeps,
-  ) {
-    this.#file = logFile(path, deps.clock);
+/** Tells tasks that print all the time from those that have printed a few lines at their start. */
+export class Printing {
+  /** The first and the last write without a long pause in between, on the monotonic clock. */
+  #firstMs = -Infinity;
+  #lastMs = -Infinity;
+
+  constructor(private readonly clock: Clock) {}
+
+  get isSteady(): boolean {
+    return !this.#hasPaused && this.#lastMs - this.#firstMs > PRINTING_PAUSE_MS_MAX;
   }
 
-  async call<T>(method: keyof LogStore, given: readonly unknown[]): Promise<T> {
-    if (this.#isClosed) throw new SwarmError(Code.UNAVAILABLE, 'the node is stopping');
-    this.#hasFile = true;
-    // The turn ends when the call is passed on. The thread keeps the order of its calls.
-    const { result } = await this.#turns.run(async () => {
-      if (await this.#needsThread(method, given)) return { result: this.#callThread(method, given) };
-      await this.#stopThread();
-      return { result: this.#callFile(method, given) };
-    });
-    return (await result) as T;
+  note(): void {
+    if (this.#hasPaused) this.#firstMs = this.clock.monotonicMs();
+    this.#lastMs = this.clock.monotonicMs();
   }
 
-  async callIfStored<T>(method: keyof LogStore, given: readonly unknown[]): Promise<T | undefined> {
-    return this.#hasFile || existsSync(this.path) ? this.call<T>(method, given) : undefined;
-  }
-
-  close(): Promise<void> {
-    this.#isClosed = true;
-    return this.#turns.run(async () => {
-      await this.#stopThread();
-      await this.#file.close().catch(() => undefined);
-    });
-  }
-
-  async #needsThread(method: keyof LogStore, given: readonly unknown[]): Promise<boolean> {
-    const isFlood = method === 'append' && this.#countBlock(given[1] as Block) > QUIET_BYTES_PER_MINUTE_MAX;
-    if (isFlood || SEARCHES.has(method)) this.#keepThread();
-    if (this.deps.clock.monotonicMs() < this.#threadUntilMs) return true;
-    if (await this.#isFileQuick()) return false;
-    this.#keepThread();
-    return true;
-  }
-
-  #keepThread(): void {
-    this.#threadUntilMs = this.deps.clock.monotonicMs() + THREAD_STAYS_MS;
-  }
-
-  /** Returns the bytes of the current minute. */
-  #countBlock({ data }: Block): number {
-    const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs - this.#minute.startMs >= MINUTE_MS) this.#minute = { startMs: nowMs, bytes: 0 };
-    this.#minute.bytes += data.length;
-    return this.#minute.bytes;
-  }
-
-  async #isFileQuick(): Promise<boolean> {
-    const { clock, tryDisk = writeBeside } = this.deps;
-    const startMs = clock.monotonicMs();
-    if (startMs - this.#lookedMs < LOOK_VALID_MS) return true;
-    const fileBytes = await tryDisk(this.path).catch(() => Infinity);
-    this.#lookedMs = clock.monotonicMs();
-    return fileBytes <= SMALL_FILE_BYTES_MAX && this.#lookedMs - startMs <= QUICK_MS_MAX;
-  }
-
-  async #callFile(method: keyof LogStore, given: readonly unknown[]): Promise<unknown> {
-    const { clock } = this.deps;
-    const startMs = clock.monotonicMs();
-    // The work is done when the call returns.
-    const result = callOn(this.#file, method, given);
-    if (clock.monotonicMs() - startMs > QUICK_MS_MAX) this.#keepThread();
-    return result.catch((error: unknown) => Promise.reject(new SwarmError(Code.UNAVAILABLE, errorText(error))));
-  }
-
-  async #callThread(method: keyof LogStore, given: readonly unknown[]): Promise<unknown> {
-    if (this.#thread !== undefined) return this.#thread.call(method, given);
-    this.#thread = this.deps.startThread?.(this.path) ?? new LogThread(this.path);
-    try {
-      return await this.#thread.call(method, given);
-    } finally {
-      // The last connection to close waits for the disk. So ours closes only when the thread has opened its own.
-      await this.#file.close().catch(() => undefined);
-    }
-  }
-
-  async #stopThread(): Promise<void> {
-    await this.#thread?.close();
-    this.#thread = undefined;
+  get #hasPaused(): boolean {
+    return this.clock.monotonicMs() - this.#lastMs > PRINTING_PAUSE_MS_MAX;
   }
 }
 
-/** Changes the time of the file's directory, and waits until the disk has it. */
-async function writeBeside(path: string): Promise<number> {
-  await using directory = await open(dirname(path));
-  const now = new Date();
-  await directory.utimes(now, now);
-  await directory.sync();
-  return existsSync(path) ? (await stat(path)).size : 0;
+/** Knows which calls can do without the file. */
+class NodeLogs {
+  #hasFile = false;
+  /** Whether an earlier process has left a file. */
+  #hadFile: Promise<boolean> | undefined;
+  /** The time is on the monotonic clock. */
+  #lastTrim: { readonly atMs: number; readonly limits: Limits | undefined } | undefined;
+
+  constructor(
+    private readonly path: string,
+    private readonly file: LogStore,
+    private readonly clock: Clock,
+  ) {}
+
+  use(): LogStore {
+    this.#hasFile = true;
+    return this.file;
+  }
+
+  /** A node whose tasks have never printed a line needs no file. */
+  async ifStored<T>(work: () => Promise<T>): Promise<T | undefined> {
+    if (!this.#hasFile && (await (this.#hadFile ??= pathExists(this.path)))) this.#hasFile = true;
+    return this.#hasFile ? work() : undefined;
+  }
+
+  async trim(nowMs: number, limits: Limits | undefined): Promise<string | undefined> {
+    // A trim also reports a damaged file, which any call may have set aside, and which the user may delete.
+    if (!this.#isTrimDue(limits) && !(await pathExists(`${this.path}.damaged`))) return undefined;
+    const damagedPath = await this.file.trim(nowMs, limits);
+    this.#lastTrim = { atMs: this.clock.monotonicMs(), limits };
+    return damagedPath;
+  }
+
+  #isTrimDue(limits: Limits | undefined): boolean {
+    const last = this.#lastTrim;
+    if (last === undefined) return true;
+    if (limits?.keepMs !== last.limits?.keepMs || limits?.bytesMax !== last.limits?.bytesMax) return true;
+    const pauseMs = Math.min(TRIM_PAUSE_MS_MAX, TRIM_PAUSE_SHARE_MAX * (limits ?? DEFAULT_LIMITS).keepMs);
+    return this.clock.monotonicMs() - last.atMs >= pauseMs;
+  }
 }

@@ -1,6 +1,13 @@
+import { fstatSync } from 'node:fs';
+
 import { pino, stdTimeFunctions, type DestinationStream, type Logger as Pino } from 'pino';
 import type { LogFields, Logger } from '../../base/index.js';
 import { logText } from './log-text.js';
+
+const STANDARD_ERROR = 2;
+
+/** What may wait for a file whose disk stalls. Further lines are dropped. */
+const WAITING_BYTES_MAX = 16 * 2 ** 20;
 
 export interface LoggerOptions {
   /** The lowest level that is written. */
@@ -22,7 +29,7 @@ export class PinoLogger implements Logger {
     this.#fields = fields;
   }
 
-  /** Creates a logger that writes to `destination`. Default: standard error, synchronously. */
+  /** Creates a logger that writes to `destination`. Default: standard error. */
   static create(options: LoggerOptions, destination?: DestinationStream): PinoLogger {
     const settings = {
       level: options.level,
@@ -30,7 +37,7 @@ export class PinoLogger implements Logger {
       timestamp: stdTimeFunctions.isoTime,
       formatters: { level: (label: string) => ({ level: label }) },
     };
-    const output = destination ?? pino.destination({ dest: 2, sync: true });
+    const output = destination ?? standardError();
     const isText = options.format === 'text';
     return new PinoLogger(pino(settings, isText ? { write: (line) => output.write(logText(line)) } : output), {});
   }
@@ -54,4 +61,16 @@ export class PinoLogger implements Logger {
   child(fields: LogFields): Logger {
     return new PinoLogger(this.#pino, { ...this.#fields, ...fields });
   }
+}
+
+/**
+ * A file is written in the background and at the exit, because its disk may stall. Pipes and sockets have a buffer in
+ * the kernel, and get each line at once, so that a killed process loses none.
+ */
+function standardError(): DestinationStream {
+  if (!fstatSync(STANDARD_ERROR).isFile()) return pino.destination({ dest: STANDARD_ERROR, sync: true });
+  // After an error, as on a full disk, the next line tries again.
+  return pino
+    .destination({ dest: STANDARD_ERROR, sync: false, maxLength: WAITING_BYTES_MAX })
+    .on('error', () => undefined);
 }

@@ -8,7 +8,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { MemoryAgentDatabase, type AgentDatabase } from '../../agent/index.js';
 import { TaskSchema, TaskState, TaskStatusSchema } from '../../api/index.js';
 import { Code } from '../../base/index.js';
-import { openError, SqliteAgentDatabase } from './agent-database.js';
+import { SqliteAgentDatabase } from './agent-database.js';
+import { openError, SqliteTaskFile, type RowWrite } from './task-file.js';
 
 let directory: string;
 let path: string;
@@ -93,18 +94,13 @@ describe('the SQLite agent database', () => {
   });
 
   it('writes a transaction whole or not at all', async () => {
-    const database = new SqliteAgentDatabase(path);
-    const broken = { ...task, id: 'broken', slot: 'no number' as never };
-    await expect(
-      database.commit([
-        { kind: 'task', task },
-        { kind: 'task', task: broken },
-      ]),
-    ).rejects.toMatchObject({ code: Code.INTERNAL });
-    expect(await database.load()).toEqual([]);
-    await database.commit([{ kind: 'task', task }]);
-    expect(await database.load()).toHaveLength(1);
-    await database.close();
+    const file = new SqliteTaskFile(path);
+    const write: RowWrite = { kind: 'task', id: 'a', data: Uint8Array.of(1) };
+    await expect(file.write([write, { ...write, data: null as never }])).rejects.toMatchObject({ code: Code.INTERNAL });
+    expect(await file.rows()).toEqual([]);
+    await file.write([write]);
+    expect(await file.rows()).toHaveLength(1);
+    await file.close();
   });
 
   it('can be read by its owner only', async () => {
@@ -115,11 +111,11 @@ describe('the SQLite agent database', () => {
     await database.close();
   });
 
-  it('refuses a newer format, saying what to do', () => {
+  it('refuses a newer format, saying what to do', async () => {
     const newer = new DatabaseSync(path);
     newer.exec('PRAGMA user_version = 2');
     newer.close();
-    expect(() => new SqliteAgentDatabase(path)).toThrow(
+    await expect(new SqliteAgentDatabase(path).open()).rejects.toThrow(
       expect.objectContaining({
         code: Code.FAILED_PRECONDITION,
         message: expect.stringContaining('has format 2') as string,
@@ -129,7 +125,7 @@ describe('the SQLite agent database', () => {
 
   it('refuses a damaged file, saying what to do', async () => {
     writeFileSync(path, 'this is no database, and long enough to be sure of it '.repeat(100));
-    expect(() => new SqliteAgentDatabase(path)).toThrow(
+    await expect(new SqliteAgentDatabase(path).open()).rejects.toThrow(
       expect.objectContaining({ code: Code.DATA_LOSS, message: expect.stringContaining('move it away') as string }),
     );
     rmSync(path);
@@ -144,8 +140,10 @@ describe('the SQLite agent database', () => {
     await damaged.close();
   });
 
-  it('says when it cannot be opened', () => {
-    expect(() => new SqliteAgentDatabase(`${directory}/missing/tasks.db`)).toThrow('cannot open the task database');
+  it('says when it cannot be opened', async () => {
+    await expect(new SqliteAgentDatabase(`${directory}/missing/tasks.db`).open()).rejects.toThrow(
+      'cannot open the task database',
+    );
   });
 
   it.each([13, 4874])('does not call a file damaged because the disk is full (SQLite error %i)', (errcode) => {

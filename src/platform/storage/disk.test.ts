@@ -47,3 +47,16 @@ test('a file is closed only after the writes in progress, and refuses later ones
   await expect(file.write(0, [new Uint8Array(1)])).rejects.toThrow(`could not write ${directory}/file`);
   expect(await disk.readFile(`${directory}/file`)).toHaveLength(2 ** 23 + 1);
 });
+
+test.each([true, false])('zeros follow the chunks, and take later writes (write-through: %s)', async (writeThrough) => {
+  const directory = mkdtempSync(join(tmpdir(), 'swarmkit-disk-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const disk = new NodeDisk();
+  const file = await disk.open(`${directory}/file`, { create: true, mode: 0o600, writeThrough });
+  await file.write(0, [new Uint8Array(30_000).fill(9)]);
+  await file.write(1, [Uint8Array.of(1), Uint8Array.of(2)], 40_000);
+  await file.write(3, [Uint8Array.of(3)]);
+  await file.close();
+  const content = await disk.readFile(`${directory}/file`);
+  expect([content.length, content.filter((byte) => byte !== 0).join()]).toEqual([40_003, '9,1,2,3']);
+});

@@ -17,6 +17,12 @@ import { makeDirectories } from './make-directory.js';
 /** Suffix of the temporary file that an atomic write renames at the end. */
 const REPLACEMENT_SUFFIX = '.tmp';
 
+/**
+ * Zeros are written in pieces of this size. Linux caches a file in pieces as large as its writes, and charges each later
+ * write with the whole piece. After one write of a mebibyte, a log would seem to write thirty times what it does.
+ */
+const ZEROS = new Uint8Array(8_192);
+
 const CODES: Readonly<Record<string, Code>> = {
   ENOENT: Code.NOT_FOUND,
   ENOSPC: Code.RESOURCE_EXHAUSTED,
@@ -51,7 +57,13 @@ export class NodeDisk implements Disk {
   async open(path: string, options: OpenOptions): Promise<DiskFile> {
     const { create, writeThrough = false } = options;
     const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0) | (writeThrough ? constants.O_DSYNC : 0);
-    return new NodeFile(path, await attempt('open', path, () => open(path, flags, options.mode)));
+    const handle = await attempt('open', path, () => open(path, flags, options.mode));
+    try {
+      return new NodeFile(path, handle, writeThrough ? await attempt('open', path, () => open(path, 'r+')) : handle);
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
   }
 
   async exists(path: string): Promise<boolean> {
@@ -117,6 +129,8 @@ class NodeFile implements DiskFile {
   constructor(
     readonly path: string,
     readonly handle: FileHandle,
+    /** The same file without write-through, for many writes that need only one sync. */
+    private readonly buffered: FileHandle,
   ) {}
 
   async size(): Promise<number> {
@@ -137,15 +151,34 @@ class NodeFile implements DiskFile {
   }
 
   /** With callbacks: the handle's own method costs several times as much, and every change of the swarm waits here. */
-  write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+  write(position: number, chunks: readonly Uint8Array[], zeroBytes = 0): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     this.#writes.add(promise);
-    writeAll(this.handle, position, chunks, (error) => {
+    const end = (error: unknown): void => {
       this.#writes.delete(promise);
       if (error === null) resolve();
       else reject(failure('write', this.path, error));
-    });
+    };
+    if (zeroBytes === 0) writeAll(this.handle, position, chunks, end);
+    else this.#writeWithZeros(position, chunks, zeroBytes).then(() => end(null), end);
     return promise;
+  }
+
+  async #writeWithZeros(position: number, chunks: readonly Uint8Array[], zeroBytes: number): Promise<void> {
+    const write = (at: number, parts: readonly Uint8Array[]): Promise<unknown> =>
+      new Promise((resolve) => writeAll(this.buffered, at, parts, resolve));
+    // The chunks go first and alone, so that a disk that stalls does not take all threads of Node's pool.
+    const error = await write(position, chunks);
+    if (error !== null) throw error;
+    const start = chunks.reduce((at, chunk) => at + chunk.length, position);
+    const writes: Promise<unknown>[] = [];
+    for (let at = start; at < start + zeroBytes; at += ZEROS.length - (at % ZEROS.length)) {
+      const length = Math.min(ZEROS.length - (at % ZEROS.length), start + zeroBytes - at);
+      writes.push(write(at, [ZEROS.subarray(0, length)]));
+    }
+    const errors = (await Promise.all(writes)).filter((one) => one !== null);
+    if (errors.length > 0) throw errors[0];
+    if (this.buffered !== this.handle) await this.buffered.datasync();
   }
 
   async truncate(length: number): Promise<void> {
@@ -158,7 +191,7 @@ class NodeFile implements DiskFile {
 
   async close(): Promise<void> {
     while (this.#writes.size > 0) await Promise.allSettled(this.#writes);
-    await attempt('close', this.path, () => this.handle.close());
+    await attempt('close', this.path, () => Promise.all([this.handle.close(), this.buffered.close()]));
   }
 }
 

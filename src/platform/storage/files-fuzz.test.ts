@@ -12,6 +12,7 @@ import { StateFile } from '../../engine-api/cluster/state-file.js';
 import { RemotesFile } from '../../node/remotes-file.js';
 import { SimDisk } from '../../sim/index.js';
 import { SqliteAgentDatabase } from './agent-database.js';
+import { SqliteTaskFile } from './task-file.js';
 
 const RUNS = 400;
 const REFUSALS: readonly Code[] = [Code.DATA_LOSS, Code.FAILED_PRECONDITION];
@@ -84,6 +85,8 @@ describe('a task database with arbitrary content', () => {
   let directory: string;
   let right: Buffer;
   const path = (): string => `${directory}/tasks.db`;
+  /** Without a thread, whose start would take most of the time. */
+  const databaseOf = () => new SqliteAgentDatabase(path(), undefined, new SqliteTaskFile(path()));
   const task = create(TaskSchema, {
     id: 't1',
     serviceId: 's',
@@ -93,7 +96,7 @@ describe('a task database with arbitrary content', () => {
 
   beforeAll(async () => {
     directory = mkdtempSync(`${tmpdir()}/files-fuzz-`);
-    const database = new SqliteAgentDatabase(path());
+    const database = databaseOf();
     await database.commit([{ kind: 'task', task }]);
     await database.close();
     right = readFileSync(path());
@@ -105,7 +108,7 @@ describe('a task database with arbitrary content', () => {
     writeFileSync(path(), bytes);
     let database: SqliteAgentDatabase | undefined;
     try {
-      database = new SqliteAgentDatabase(path());
+      database = await databaseOf().open();
       for (const row of await database.load()) expect(row.task.id).toBeTypeOf('string');
     } catch (error) {
       expectRefusal(error);
@@ -144,7 +147,7 @@ describe('a task database with arbitrary content', () => {
           .prepare('INSERT INTO tasks (id, data, status, assigned) VALUES (?, ?, ?, ?)')
           .run('t2', data, status, assigned);
         raw.close();
-        const database = new SqliteAgentDatabase(path());
+        const database = databaseOf();
         try {
           expect(await database.load()).toHaveLength(2);
         } catch (error) {

@@ -1,8 +1,8 @@
 import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite';
 
-import { create, HistoryRecordSchema, type HistoryRecord } from '../../api/index.js';
+import type { HistoryRecord } from '../../api/index.js';
 import { Code, errorText, SwarmError, type Clock } from '../../base/index.js';
-import type { HistoryFile } from '../../features/history/manager/index.js';
+import type { FileDamage, HistoryFile } from '../../features/history/manager/index.js';
 import { inTransaction, isDamage, openSqliteFile, setAside } from './sqlite-file.js';
 
 const FORMAT = {
@@ -27,9 +27,9 @@ const FLOOD_SHARE = 0.002;
 
 type Row = Omit<HistoryRecord, '$typeName'> & { readonly position: number };
 
-/** Is opened at its first use, and again after it was closed or could not be opened. */
+/** Is opened at its first use, and again after it was closed or could not be opened. Each call blocks its thread. */
 export class SqliteHistoryFile implements HistoryFile {
-  damage: HistoryFile['damage'];
+  #damage: FileDamage | undefined;
   #database: DatabaseSync | undefined;
   readonly #statements = new Map<string, StatementSync>();
 
@@ -38,7 +38,11 @@ export class SqliteHistoryFile implements HistoryFile {
     private readonly clock: Pick<Clock, 'nowMs'>,
   ) {}
 
-  put(records: readonly HistoryRecord[]): void {
+  async damage(): Promise<FileDamage | undefined> {
+    return this.#damage;
+  }
+
+  async put(records: readonly HistoryRecord[]): Promise<void> {
     this.#use((database) =>
       inTransaction(database, () => {
         // With the time in them, positions are not used again after a power cut has lost the last ones.
@@ -49,17 +53,23 @@ export class SqliteHistoryFile implements HistoryFile {
     );
   }
 
-  withPrefix(series: string, prefix: string, limit: number): readonly HistoryRecord[] {
+  async withPrefixes(series: string, prefixes: readonly string[], limit: number): Promise<HistoryRecord[][]> {
     const sql = `${SELECT} WHERE series = ? AND key BETWEEN ? AND ? ORDER BY key DESC LIMIT ?`;
-    return this.#use(() => this.#run<Row>(sql, series, prefix, `${prefix}\u{10ffff}`, limit)).map(recordOf);
+    return this.#use(() =>
+      prefixes.map((prefix) => this.#run<Row>(sql, series, prefix, `${prefix}\u{10ffff}`, limit).map(recordOf)),
+    );
   }
 
-  after(series: string, { endMs, key }: Pick<HistoryRecord, 'endMs' | 'key'>, limit: number): readonly HistoryRecord[] {
+  async after(
+    series: string,
+    { endMs, key }: Pick<HistoryRecord, 'endMs' | 'key'>,
+    limit: number,
+  ): Promise<readonly HistoryRecord[]> {
     const sql = `${SELECT} WHERE series = ? AND (end_ms, key) > (?, ?) ORDER BY end_ms, key LIMIT ?`;
     return this.#use(() => this.#run<Row>(sql, series, endMs, key, limit)).map(recordOf);
   }
 
-  changes(known: number, limit: number): ReturnType<HistoryFile['changes']> {
+  async changes(known: number, limit: number): ReturnType<HistoryFile['changes']> {
     return this.#use(() => {
       const start = known <= this.#lastPosition() ? known : 0;
       const rows = this.#run<Row>(`${SELECT} WHERE position > ? ORDER BY position LIMIT ?`, start, limit);
@@ -67,11 +77,11 @@ export class SqliteHistoryFile implements HistoryFile {
     });
   }
 
-  expire(series: string, beforeMs: number, limit: number): void {
+  async expire(series: string, beforeMs: number, limit: number): Promise<void> {
     this.#use(() => this.#run(`${DELETE} end_ms < ? LIMIT ?)`, series, beforeMs, limit));
   }
 
-  evict(series: string, recordsMax: number): boolean {
+  async evict(series: string, recordsMax: number): Promise<boolean> {
     return this.#use(() => {
       const counted = 'count(*) AS count FROM records WHERE series = ?';
       const excess = (this.#run<{ count: number }>(`SELECT ${counted}`, series)[0]?.count ?? 0) - recordsMax;
@@ -90,15 +100,19 @@ export class SqliteHistoryFile implements HistoryFile {
     });
   }
 
-  note(name: string): string | undefined {
+  async note(name: string): Promise<string | undefined> {
     return this.#use(() => this.#run<{ value: string }>('SELECT value FROM notes WHERE name = ?', name))[0]?.value;
   }
 
-  setNote(name: string, value: string): void {
+  async setNote(name: string, value: string): Promise<void> {
     this.#use(() => this.#run('REPLACE INTO notes VALUES (?, ?)', name, value));
   }
 
-  close(): void {
+  async close(): Promise<void> {
+    this.#close();
+  }
+
+  #close(): void {
     this.#statements.clear();
     this.#database?.close();
     this.#database = undefined;
@@ -127,7 +141,7 @@ export class SqliteHistoryFile implements HistoryFile {
       return work(this.#open());
     } catch (error) {
       if (!isDamage(error)) throw error;
-      this.close();
+      this.#close();
       this.#noteDamage(setAside(this.path), errorText(error));
       return work(this.#open());
     }
@@ -139,10 +153,11 @@ export class SqliteHistoryFile implements HistoryFile {
   }
 
   #noteDamage(asidePath: string, reason: string): void {
-    this.damage = { asidePath, reason, atMs: this.clock.nowMs() };
+    this.#damage = { asidePath, reason, atMs: this.clock.nowMs() };
   }
 }
 
+/** Without `create`, for which the file's thread would load the descriptors of all messages. */
 function recordOf({ series, key, subject, endMs, version, value }: Row): HistoryRecord {
-  return create(HistoryRecordSchema, { series, key, subject, endMs, version, value });
+  return { $typeName: 'swarmkit.v1.HistoryRecord', series, key, subject, endMs, version, value };
 }

@@ -29,6 +29,8 @@ export function openSqliteFile(
   try {
     return open(path, format);
   } catch (error) {
+    // With an exclusive lock, SQLite needs no file for the index of its write-ahead log, and so can still read.
+    if (isFullDisk(error)) return open(path, format, 'EXCLUSIVE');
     if (!isDamage(error)) throw error;
     onDamage(setAside(path), errorText(error));
     return open(path, format);
@@ -63,11 +65,12 @@ export function inTransaction<T>(database: DatabaseSync, work: () => T): T {
   }
 }
 
-function open(path: string, { version, schema }: SqliteFormat): DatabaseSync {
-  // SQLite copies the mode of this file to its other files. Closing an existing one would drop another thread's locks.
+function open(path: string, { version, schema }: SqliteFormat, lockingMode = 'NORMAL'): DatabaseSync {
+  // SQLite copies the mode of this file to its other files.
   if (!existsSync(path)) closeSync(openSync(path, 'a', 0o600));
   const database = new DatabaseSync(path);
   try {
+    database.exec(`PRAGMA locking_mode = ${lockingMode}`);
     const found = Number(database.prepare('PRAGMA user_version').get()?.['user_version']);
     if (found > version) {
       throw new SwarmError(

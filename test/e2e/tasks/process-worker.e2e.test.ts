@@ -121,10 +121,11 @@ describe('our workers, with tasks as processes', () => {
     expect(pids(tasks).map((pid) => getPriority(pid))).toEqual([usual, usual]);
     const mayRaise = spawnSync('nice', ['-n', '-10', 'nice'], { encoding: 'utf8' }).stdout === '-10\n';
     const isRaised = usual === 0 && process.getuid?.() === 0 && mayRaise;
-    const threads = workers.flatMap(({ program }) => readdirSync(`/proc/${program.pid}/task`));
+    // The threads for SQLite's files come and go.
+    const threads = () => workers.flatMap(({ program }) => readdirSync(`/proc/${program.pid}/task`));
     // A worker has the usual priority for a moment, whenever it starts a health check.
     await expect
-      .poll(() => new Set(threads.map((thread) => getPriority(Number(thread)))), { timeout: 10_000 })
+      .poll(() => new Set(threads().map((thread) => getPriority(Number(thread)))), { timeout: 10_000 })
       .toEqual(new Set([isRaised ? -10 : usual]));
   });
 

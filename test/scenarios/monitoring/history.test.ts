@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
-import { assert, describe, expect, it, onTestFinished } from 'vitest';
+import { assert, describe, expect, it, onTestFinished, vi } from 'vitest';
 
 import { History, nameOf } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
@@ -35,8 +35,8 @@ const MEASURED: Program = (options, deps) => {
 /** Simulated managers with real files. */
 async function start(...programs: readonly Program[]) {
   const [directory, files] = [mkdtempSync(`${tmpdir()}/history-`), new Map<string, SqliteHistoryFile>()];
-  onTestFinished(() => {
-    for (const file of files.values()) file.close();
+  onTestFinished(async () => {
+    for (const file of files.values()) await file.close();
     rmSync(directory, { recursive: true });
   });
   const cluster = new SimCluster({
@@ -45,7 +45,7 @@ async function start(...programs: readonly Program[]) {
       ({ crash: { runMs: 300, exitCode: 3 }, ends: { runMs: 300, exitCode: 0 } })[imageOf(spec)] ?? {},
     openHistory: (machine, clock) => {
       const file = new SqliteHistoryFile(`${directory}/${machine}`, clock);
-      files.get(machine)?.close();
+      void files.get(machine)?.close();
       files.set(machine, file);
       return file;
     },
@@ -67,7 +67,7 @@ async function start(...programs: readonly Program[]) {
     return cluster.wait(shell.run(`alert add ${name} --url-file - ${flags}`));
   };
   const posts = (name: string) => cluster.web.posts.filter(({ url }) => url.includes(name));
-  return { ...swarm, managers, directory, dial, entries, addAlert, posts };
+  return { ...swarm, managers, directory, files, dial, entries, addAlert, posts };
 }
 
 describe('the history', () => {
@@ -170,6 +170,26 @@ describe('the history', () => {
     expect(await entries(damaged)).toContainEqual(expect.objectContaining({ what: 'web was created' }));
     expect(await findings(damaged)).toMatchObject([{ code: 'history-damaged' }]);
     expect(await findings(blocked)).toMatchObject([{ code: 'history-unwritten' }]);
+  });
+
+  it('takes a disk that stalls for no outage, tells its readers, and afterwards writes all events at once', async () => {
+    const { cluster, files, run, service, entries } = await start(PRESENT);
+    const file = files.get(cluster.manager.name);
+    assert(file);
+    await cluster.step(5_000);
+    const thawed = Promise.withResolvers<void>();
+    const put = file.put.bind(file);
+    const puts = vi.spyOn(file, 'put').mockImplementation((records) => thawed.promise.then(() => put(records)));
+    await service('create --name first --image web');
+    await cluster.step(40_000);
+    for (let at = 0; at < 10; at++) await service(`create --name web${at} --image web`);
+    expect((await run('cluster history')).err).toContain('its disk does not answer');
+    thawed.resolve();
+    await cluster.step(5_000);
+    const told = (await entries()).map(({ what }) => what);
+    expect(told.filter((what) => what.endsWith('was created'))).toHaveLength(11);
+    expect(told.filter((what) => what.includes('no leader'))).toEqual([]);
+    expect(puts.mock.calls.filter(([records]) => records[0]?.series === 'timeline')).toHaveLength(2);
   });
 
   it('tells of backups and restores, but not of the jobs that do their work', async () => {

@@ -13,8 +13,8 @@ type Entry = Readonly<Record<'kind' | 'stack' | 'tone' | 'what' | 'why', string>
 async function begin() {
   const directory = mkdtempSync(`${tmpdir()}/history-`);
   const files: SqliteHistoryFile[] = [];
-  onTestFinished(() => {
-    for (const file of files) file.close();
+  onTestFinished(async () => {
+    for (const file of files) await file.close();
     rmSync(directory, { recursive: true });
   });
   const swarm = new ComposeSwarm(1, undefined, (machine, clock) => {

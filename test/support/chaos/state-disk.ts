@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
@@ -9,7 +11,7 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 import { runCommand } from '../engines/docker-cli.js';
 import { cgroupParent } from '../runner/scratch.js';
@@ -26,7 +28,11 @@ const IO = existsSync('/sys/fs/cgroup/cgroup.controllers')
   ? { root: '/sys/fs/cgroup', file: 'io.max', slow: `wiops=${SLOW_WRITES_PER_S}`, fast: 'wiops=max' }
   : { root: '/sys/fs/cgroup/blkio', file: 'blkio.throttle.write_iops_device', slow: SLOW_WRITES_PER_S, fast: 0 };
 
-/** A small separate file system for a manager's state. Tests can fill it and slow it down. */
+/** Thaws the file system when its input ends, which it also does if the test is killed, and after five minutes. */
+const FREEZER = `trap '' INT TERM HUP PIPE; cd /; fsfreeze --freeze "$0" || exit; echo frozen
+timeout 300 cat; fsfreeze --unfreeze "$0"`;
+
+/** A small separate file system for a node's state. Tests can fill it, slow it down and freeze it. */
 export class StateDisk {
   readonly #image: string;
   readonly #mountPoint: string;
@@ -72,6 +78,26 @@ export class StateDisk {
   /** Frees the space that {@link fill} used. */
   free(): void {
     for (const name of FILLERS) rmSync(join(this.#mountPoint, name), { force: true });
+  }
+
+  /** Lets every write wait while the work runs, as the snapshot of a virtual machine does. */
+  async whileFrozen<T>(work: () => Promise<T>): Promise<T> {
+    // For a plain directory, fsfreeze would freeze the file system of this machine.
+    const isMounted = statSync(this.#mountPoint).dev !== statSync(dirname(this.#mountPoint)).dev;
+    if (!isMounted) throw new Error(`${this.#mountPoint} is not mounted any more`);
+    const freezer = spawn('sh', ['-c', FREEZER, this.#mountPoint], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+      detached: true,
+    });
+    const ended = once(freezer, 'exit');
+    try {
+      const [first] = (await Promise.race([once(freezer.stdout, 'data'), ended])) as [unknown];
+      if (String(first) !== 'frozen\n') throw new Error(`cannot freeze ${this.#mountPoint}`);
+      return await work();
+    } finally {
+      freezer.stdin.end();
+      await ended;
+    }
   }
 
   /** Limits the process's writes per second. Returns false if this machine does not support that. */

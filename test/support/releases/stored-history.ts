@@ -14,6 +14,6 @@ export async function historyIn(stateDir: string): Promise<readonly string[]> {
     const { entries } = await readTimeline(timeline, create(ReadTimelineRequestSchema), new Pace(clock, NEVER));
     return entries.map(({ what }) => what);
   } finally {
-    file.close();
+    await file.close();
   }
 }

@@ -8,7 +8,7 @@ import {
 } from '../../../api/index.js';
 import { DAY_MS, HOUR_MS, invalid, MINUTE_MS, type Pace } from '../../../base/index.js';
 import { KEPT_MS, RANGE_NAMES, RANGES, startOf } from '../model/ranges.js';
-import { decodeValues, keyPrefix, newerRecord, recordKey, type HistoryFile } from './history-file.js';
+import { decodeValues, keyPrefix, newerRecord, pagesOf, recordKey, type HistoryFile } from './history-file.js';
 
 /** The limit on the subjects that get charts. A subject is a stack, a service or a node, and takes about 500 KB. */
 const SUBJECTS_MAX = 1_000;
@@ -34,18 +34,21 @@ export async function addSample(file: HistoryFile, sample: Sample, atMs: number,
   // In sorted order, "node" comes before "service" and "stack". So if there are too many subjects, taking the last ones
   // drops the nodes first.
   const subjects = [...sample.keys()].sort().slice(-SUBJECTS_MAX);
-  for (const subject of subjects) {
-    const minute = pointOf(sample.get(subject) ?? {});
-    const records = RESOLUTIONS.map(({ series, stepMs }) => {
+  for (const page of pagesOf(subjects)) {
+    for (const { series, stepMs } of RESOLUTIONS) {
       const startMs = startOfStep(atMs, stepMs);
-      const key = recordKey(subject, startMs);
-      const stored = file.withPrefix(series, key, 1);
-      const point = mergePoints(startMs, [...decodeValues(ChartPointSchema, stored), minute]);
-      const fields = { series, key, subject: '', endMs: startMs + stepMs, value: toBinary(ChartPointSchema, point) };
-      return newerRecord(fields, stored[0], atMs);
-    });
-    file.put(records);
-    if (pace.isDue()) await pace.rest();
+      const keys = page.map((subject) => recordKey(subject, startMs));
+      const found = await file.withPrefixes(series, keys, 1);
+      const records = page.map((subject, at) => {
+        const stored = found[at] ?? [];
+        const minute = pointOf(sample.get(subject) ?? {});
+        const point = mergePoints(startMs, [...decodeValues(ChartPointSchema, stored), minute]);
+        const fields = { series, key: recordKey(subject, startMs), subject: '', endMs: startMs + stepMs };
+        return newerRecord({ ...fields, value: toBinary(ChartPointSchema, point) }, stored[0], atMs);
+      });
+      await file.put(records);
+      if (pace.isDue(page.length)) await pace.rest();
+    }
   }
 }
 
@@ -53,21 +56,21 @@ export async function addSample(file: HistoryFile, sample: Sample, atMs: number,
  * Removes expired points. Call it every minute. It removes up to twice as many points as a minute adds, so that it
  * catches up after the manager was stopped.
  */
-export function expireSamples(file: HistoryFile, nowMs: number): void {
-  for (const { series, keptMs } of RESOLUTIONS) file.expire(series, nowMs - keptMs, 2 * SUBJECTS_MAX);
+export async function expireSamples(file: HistoryFile, nowMs: number): Promise<void> {
+  for (const { series, keptMs } of RESOLUTIONS) await file.expire(series, nowMs - keptMs, 2 * SUBJECTS_MAX);
 }
 
 /**
  * The points of a chart, the oldest first. They are merged from the series with the longest step that fits the chart.
  */
-export function readChart(file: HistoryFile, request: ReadChartRequest, nowMs: number): ChartPoint[] {
+export async function readChart(file: HistoryFile, request: ReadChartRequest, nowMs: number): Promise<ChartPoint[]> {
   const range = RANGE_NAMES.find((name) => name === request.range);
   if (range === undefined) throw invalid(`range: must be one of ${RANGE_NAMES.join(', ')}`);
   const subject = subjectOf(request);
   const { stepMs, steps } = RANGES[range];
   const resolution = RESOLUTIONS.find((one) => one.stepMs <= stepMs) ?? RESOLUTIONS[0];
   const pointsMax = (steps * stepMs) / resolution.stepMs;
-  const newestFirst = file.withPrefix(resolution.series, keyPrefix(subject), pointsMax);
+  const [newestFirst = []] = await file.withPrefixes(resolution.series, [keyPrefix(subject)], pointsMax);
   const points = decodeValues(ChartPointSchema, newestFirst.toReversed()).filter(
     ({ startMs }) => startMs >= startOf(range, nowMs) && startMs <= nowMs,
   );

@@ -90,16 +90,16 @@ export class Copier {
     this.#channels.set(addr, channel);
     const positionNote = `copied from ${nodeId}`;
     for (;;) {
-      const known = file.note(positionNote);
+      const known = await file.note(positionNote);
       const { records, position } = await within(deps.clock, TIMEOUT_MS, signal, (limited) =>
         createClient(History, channel).readHistoryRecords({ position: Number(known) || 0 }, { signal: limited }),
       );
       if (records.length === 0) return;
-      file.put(records);
+      await file.put(records);
       // If the local file was found damaged and replaced meanwhile, its note is gone. The position is then not saved,
       // so that the new file gets all records again.
-      const isSameFile = file.note(positionNote) === known;
-      if (isSameFile) file.setNote(positionNote, String(position));
+      const isSameFile = (await file.note(positionNote)) === known;
+      if (isSameFile) await file.setNote(positionNote, String(position));
       if (records.length < PAGE_SIZE) return;
     }
   }

@@ -1,9 +1,9 @@
 import type { Finding, FindingCode, TimelineEntry } from '../../../api/index.js';
 import { instantOf, type Clock, type Instant, type Pace } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import { keyPrefix } from './history-file.js';
+import { keyPrefix, pagesOf } from './history-file.js';
 import { serviceAndStackOf } from './subjects.js';
-import type { Timeline } from './timeline.js';
+import type { Timeline, TimelineEvent } from './timeline.js';
 
 /**
  * A manager that begins to record closes no entry for this long. It must hear from the nodes before it can know that a
@@ -54,11 +54,12 @@ export class FindingRecorder {
 
     const ongoingIds = new Set(ongoing.map(({ findingId }) => findingId));
     const unrecorded = findings.slice(0, FINDINGS_MAX).filter((finding) => !recorded.has(finding));
-    for (const finding of unrecorded) {
+    const startOf = ({ id, sinceMs }: Finding): number =>
       // A finding that has got another code or severity still has its old `sinceMs`, but its new entry begins now.
-      const hasChanged = ongoingIds.has(finding.id);
-      this.#open(finding, hasChanged ? now.nowMs : Math.min(now.nowMs, finding.sinceMs || Infinity));
-      if (pace.isDue()) await pace.rest();
+      ongoingIds.has(id) ? now.nowMs : Math.min(now.nowMs, sinceMs || Infinity);
+    for (const page of pagesOf(unrecorded)) {
+      await this.#open(page, startOf);
+      if (pace.isDue(page.length)) await pace.rest();
     }
   }
 
@@ -75,6 +76,7 @@ export class FindingRecorder {
     const isWarm = now.monotonicMs >= this.#warmUpEndMs;
     const recorded = new Set<Finding>();
     const missingSince = new Map<string, Instant>();
+    const closed: TimelineEntry[] = [];
     for (const entry of ongoing) {
       const finding = byId.get(entry.findingId);
       if (finding !== undefined && entry.id.startsWith(keyPrefix(topicOf(finding)))) {
@@ -82,25 +84,38 @@ export class FindingRecorder {
       } else if (!coveredIds.has(entry.findingId)) {
         const since = this.#missingSince.get(entry.id) ?? now;
         missingSince.set(entry.id, since);
-        if (isWarm) this.deps.timeline.put({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, since.nowMs) });
+        if (isWarm) closed.push({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, since.nowMs) });
       }
       if (pace.isDue()) await pace.rest();
     }
     this.#missingSince = missingSince;
+    for (const page of pagesOf(closed)) await this.deps.timeline.put(page);
     return recorded;
   }
 
-  #open(finding: Finding, startMs: number): void {
-    const { timeline, store } = this.deps;
-    const { id: findingId, code: findingCode, severity, what, why, serviceId = '', nodeId = '' } = finding;
-    const topic = topicOf(finding);
-    const [last] = timeline.latest(topic);
-    const continuesLast = last !== undefined && startMs <= last.endMs;
-    if (continuesLast) return timeline.put({ ...last, isOngoing: true, findingCode });
+  /** Makes the last entry of each finding ongoing again if the finding began within it, and otherwise adds one. */
+  async #open(findings: readonly Finding[], startOf: (finding: Finding) => number): Promise<void> {
+    const { timeline } = this.deps;
+    const latest = await timeline.latest(findings.map(topicOf));
+    const continued: TimelineEntry[] = [];
+    const begun: TimelineEvent[] = [];
+    for (const finding of findings) {
+      const startMs = startOf(finding);
+      const last = latest.get(topicOf(finding))?.[0];
+      const continuesLast = last !== undefined && startMs <= last.endMs;
+      if (continuesLast) continued.push({ ...last, isOngoing: true, findingCode: finding.code });
+      else begun.push(this.#eventOf(finding, startMs));
+    }
+    await timeline.put(continued);
+    await timeline.add(begun);
+  }
 
+  #eventOf(finding: Finding, startMs: number): TimelineEvent {
+    const { store } = this.deps;
+    const { id: findingId, code: findingCode, severity, what, why, serviceId = '', nodeId = '' } = finding;
     const names = store.view((tx) => serviceAndStackOf(tx, tx.get('service', serviceId)?.spec?.annotations));
-    timeline.add({
-      topic,
+    return {
+      topic: topicOf(finding),
       kind: 'finding',
       tone: severity === 'critical' ? 'failed' : 'warning',
       startMs,
@@ -112,7 +127,7 @@ export class FindingRecorder {
       nodeId,
       findingId,
       findingCode,
-    });
+    };
   }
 }
 

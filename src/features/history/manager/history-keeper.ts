@@ -1,12 +1,17 @@
 import { History, type Finding, type ReadTimelineRequest } from '../../../api/index.js';
 import {
+  Code,
   errorText,
   isSwarmError,
   MINUTE_MS,
+  OneAtATime,
   Pace,
   runTogether,
   sleep,
   SteadyClock,
+  SwarmError,
+  WakeUp,
+  within,
   type Component,
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
@@ -19,8 +24,15 @@ import { commandEvent } from './command-events.js';
 import { Copier, type CopierDeps } from './copier.js';
 import { storedDeploymentEvents } from './deployment-events.js';
 import { FindingRecorder } from './finding-recorder.js';
-import { fileFindings, PAGE_SIZE, type FileFailure, type HistoryFile } from './history-file.js';
-import { expireBoots, OutageWatch, recordBoot } from './outages.js';
+import {
+  fileFindings,
+  PAGE_SIZE,
+  pagesOf,
+  type FileDamage,
+  type FileFailure,
+  type HistoryFile,
+} from './history-file.js';
+import { expireBoots, OutageWatch, recordBoots } from './outages.js';
 import { readTimeline } from './read-timeline.js';
 import { Sampler, type SamplerDeps } from './sampler.js';
 import { mayYieldEvents, storeEvents } from './store-events.js';
@@ -28,8 +40,11 @@ import { Timeline, type TimelineEvent } from './timeline.js';
 
 const TICK_MS = 1_000;
 
-/** The number of events that wait in memory while the disk fails. Further ones are dropped. */
+/** The number of events that wait in memory while the disk fails or stalls. Further ones are dropped. */
 const QUEUE_MAX = 20_000;
+
+/** How long a reader waits for a disk that stalls. */
+const STALL_MS_MAX = 10_000;
 
 /**
  * The name of the note in the file that holds the time of the last removal of expired records. After a restart, the
@@ -75,6 +90,9 @@ export class HistoryKeeper implements Component {
   readonly #outages: OutageWatch;
   /** The events that are not in the file yet. With this queue, no request waits for the file or fails because of it. */
   readonly #queue: TimelineEvent[] = [];
+  readonly #flushes = new OneAtATime();
+  /** Notified at each tick. */
+  readonly #writeIsDue = new WakeUp();
   /** Undefined while another manager records. */
   #recorder: Recorder | undefined;
   /** Whether this follower records because the leader runs stock Docker, or a release without a history. */
@@ -88,6 +106,7 @@ export class HistoryKeeper implements Component {
   #steadyClock: SteadyClock | undefined;
   /** Set while the file cannot be used. */
   #failure: FileFailure | undefined;
+  #damage: FileDamage | undefined;
 
   constructor(deps: HistoryDeps) {
     this.#deps = deps;
@@ -100,15 +119,18 @@ export class HistoryKeeper implements Component {
   service(): BoundService {
     return bindService(History, {
       readTimeline: (request, { signal }) => this.#readTimeline(request, signal),
-      readChart: async (request) => ({ points: readChart(this.#file, request, this.#deps.clock.nowMs()) }),
-      readHistoryRecords: async ({ position }) => this.#file.changes(position, PAGE_SIZE),
+      readChart: async (request, { signal }) => {
+        await this.#prepareReading(signal);
+        return { points: await readChart(this.#file, request, this.#deps.clock.nowMs()) };
+      },
+      readHistoryRecords: ({ position }) => this.#file.changes(position, PAGE_SIZE),
     });
   }
 
   /** What is wrong with this manager's file. */
   findings(): readonly Finding[] {
     const { nodeId } = this.#deps;
-    return fileFindings({ nodeId, subject: this.#nameOf(nodeId) }, this.#file.damage, this.#failure);
+    return fileFindings({ nodeId, subject: this.#nameOf(nodeId) }, this.#damage, this.#failure);
   }
 
   /**
@@ -128,26 +150,46 @@ export class HistoryKeeper implements Component {
       await runTogether(signal, [
         (inner) => this.#followStore(inner),
         (inner) => this.#keepTicking(inner),
+        (inner) => this.#keepWriting(inner),
         (inner) => this.#copier.run(inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
       await this.#tryFile(() => this.#flush());
-      this.#file.close();
+      await this.#file.close();
     }
   }
 
   async #readTimeline(request: ReadTimelineRequest, signal: AbortSignal) {
+    await this.#prepareReading(signal);
     const pace = new Pace(this.#deps.clock, signal);
-    // The queued events are written first, because a user who has just changed something expects to see it.
-    if (this.#failure === undefined) await this.#flush(pace);
     const ofOtherManagers = this.#copier
       .unreachableManagers()
       .map((nodeId) => `manager ${this.#nameOf(nodeId)} does not answer, so its last entries may be missing`);
     const ofOwnFile = this.findings().map(({ what }) => what);
     const listed = await readTimeline(this.#timeline, request, pace);
     return { ...listed, warnings: [...ofOtherManagers, ...ofOwnFile] };
+  }
+
+  /**
+   * Writes the queued events, because a user who has just changed something expects to see it. Throws if the disk
+   * stalls, since the reading would then wait behind a write.
+   */
+  async #prepareReading(signal: AbortSignal): Promise<void> {
+    const { clock, nodeId } = this.#deps;
+    try {
+      await within(clock, STALL_MS_MAX, signal, async () => {
+        if (this.#failure === undefined) await this.#flush();
+        this.#damage = await this.#file.damage();
+      });
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error, Code.DEADLINE_EXCEEDED)) throw error;
+      throw new SwarmError(
+        Code.FAILED_PRECONDITION,
+        `manager ${this.#nameOf(nodeId)} cannot read its history, because its disk does not answer: try again later, or ask another manager`,
+      );
+    }
   }
 
   async #followStore(signal: AbortSignal): Promise<never> {
@@ -169,16 +211,19 @@ export class HistoryKeeper implements Component {
     }
   }
 
+  /** Does not wait for writes. Otherwise a disk that has stalled would look like a time without a leader. */
   async #keepTicking(signal: AbortSignal): Promise<never> {
-    const { clock } = this.#deps;
     for (;;) {
-      await sleep(clock, TICK_MS, signal);
-      await this.#tryFile(() => this.#tick(new Pace(clock, signal)), signal);
+      await sleep(this.#deps.clock, TICK_MS, signal);
+      // The writes report a file that fails.
+      await this.#outages.load().catch(() => undefined);
+      this.#tick();
+      this.#writeIsDue.notify();
     }
   }
 
-  async #tick(pace: Pace): Promise<void> {
-    const { store, group, clock, nodeId, latestFindings, alert } = this.#deps;
+  #tick(): void {
+    const { store, group, nodeId, alert } = this.#deps;
     const status = group.status();
     const records = store.view((tx) => actsForLeader(tx, status));
     this.#recordsAsFollower = records && !status.isLeading;
@@ -189,11 +234,23 @@ export class HistoryKeeper implements Component {
       alert(outage);
       this.#enqueue(outage);
     }
-    this.#outages.save();
+  }
+
+  async #keepWriting(signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await this.#writeIsDue.wait(signal);
+      await this.#tryFile(() => this.#write(new Pace(this.#deps.clock, signal)), signal);
+    }
+  }
+
+  async #write(pace: Pace): Promise<void> {
+    const { clock, latestFindings } = this.#deps;
+    await this.#outages.save();
     await this.#flush(pace);
     await this.#recorder?.findings.record(latestFindings(), pace);
+    this.#damage = await this.#file.damage();
 
-    this.#steadyClock ??= new SteadyClock(clock, Number(this.#file.note(EXPIRY_NOTE)) || undefined);
+    this.#steadyClock ??= new SteadyClock(clock, Number(await this.#file.note(EXPIRY_NOTE)) || undefined);
     const lastMinute = this.#minute;
     this.#minute = Math.floor(clock.nowMs() / MINUTE_MS);
     if (lastMinute === undefined || lastMinute === this.#minute) return;
@@ -215,9 +272,9 @@ export class HistoryKeeper implements Component {
   }
 
   async #expire(steadyMs: number, pace: Pace): Promise<void> {
-    this.#file.setNote(EXPIRY_NOTE, String(steadyMs));
-    expireSamples(this.#file, steadyMs);
-    expireBoots(this.#file, steadyMs);
+    await this.#file.setNote(EXPIRY_NOTE, String(steadyMs));
+    await expireSamples(this.#file, steadyMs);
+    await expireBoots(this.#file, steadyMs);
     await this.#timeline.trim(steadyMs, pace);
   }
 
@@ -227,13 +284,12 @@ export class HistoryKeeper implements Component {
     const boots = this.#deps.usage.takeBoots();
     if (this.#recorder === undefined) return;
     await addSample(this.#file, this.#recorder.sampler.take(), startMs, pace);
-    for (const [nodeId, boot] of boots) {
-      const rebootMs = recordBoot(this.#file, nodeId, boot, nowMs);
-      if (rebootMs !== undefined) {
+    for (const page of pagesOf([...boots])) {
+      for (const [nodeId, rebootMs] of await recordBoots(this.#file, page, nowMs)) {
         const what = `node ${this.#nameOf(nodeId)} rebooted`;
         this.#enqueue({ topic: what, kind: 'node', tone: 'warning', startMs: rebootMs, what, nodeId });
       }
-      if (pace.isDue()) await pace.rest();
+      if (pace.isDue(page.length)) await pace.rest();
     }
   }
 
@@ -241,13 +297,18 @@ export class HistoryKeeper implements Component {
     if (this.#queue.length < QUEUE_MAX) this.#queue.push(event);
   }
 
-  /** Writes the queue to the file. An event leaves the queue only afterwards, so a failed write is tried again. */
-  async #flush(pace?: Pace): Promise<void> {
-    while (this.#queue[0] !== undefined) {
-      this.#timeline.add(this.#queue[0]);
-      this.#queue.shift();
-      if (pace?.isDue()) await pace.rest();
-    }
+  /**
+   * Writes the events that are in the queue now. Later ones wait for the next flush, so that they are written together.
+   * An event leaves the queue only after its write, so a failed write is tried again.
+   */
+  #flush(pace?: Pace): Promise<void> {
+    return this.#flushes.run(async () => {
+      for (const page of pagesOf(this.#queue)) {
+        await this.#timeline.add(page);
+        this.#queue.splice(0, page.length);
+        if (pace?.isDue(page.length)) await pace.rest();
+      }
+    });
   }
 
   /** Runs work that uses the file. A failure of the file becomes a finding, and does not stop the manager. */

@@ -1,2 +1,2 @@
-export type { HistoryFile } from './history-file.js';
+export type { FileDamage, HistoryFile } from './history-file.js';
 export { HistoryKeeper, type HistoryMachine } from './history-keeper.js';

@@ -1,6 +1,7 @@
 // Detects outages of the swarm and reboots of nodes after they have happened, by comparing the current state with what
 // was written to the history file before.
 
+import type { HistoryRecord } from '../../../api/index.js';
 import { DAY_MS, instantOf, type Clock, type Instant } from '../../../base/index.js';
 import type { GroupStatus } from '../../../consensus/group/index.js';
 import type { PastProblem } from '../../alerts/manager/index.js';
@@ -43,12 +44,19 @@ export class OutageWatch {
   #leaderSeen: Instant | undefined;
   /** On the monotonic clock. */
   #savedMs = -Infinity;
+  /** The note that an earlier process has left. */
+  #note: string | undefined;
 
   constructor(
     private readonly bootId: string,
     private readonly file: HistoryFile,
     private readonly clock: Clock,
   ) {}
+
+  /** Reads the note, for as long as this process has known no leader. Call it before {@link check}. */
+  async load(): Promise<void> {
+    if (this.#leaderSeen === undefined) this.#note ??= await this.file.note(LEADER_SEEN_NOTE);
+  }
 
   /** Call it every second. Returns the outage that has just ended, which is both an event and an alert. */
   check(status: GroupStatus, managerName: string): (TimelineEvent & PastProblem) | undefined {
@@ -67,10 +75,10 @@ export class OutageWatch {
   }
 
   /** Writes the time at which a leader was last seen to the file, if that is due. swarmd reads it after a restart. */
-  save(): void {
+  async save(): Promise<void> {
     const seen = this.#leaderSeen;
     if (seen === undefined || seen.monotonicMs - this.#savedMs < NOTE_PERIOD_MS) return;
-    this.file.setNote(LEADER_SEEN_NOTE, `${seen.nowMs} ${this.bootId}`);
+    await this.file.setNote(LEADER_SEEN_NOTE, `${seen.nowMs} ${this.bootId}`);
     this.#savedMs = seen.monotonicMs;
   }
 
@@ -80,7 +88,7 @@ export class OutageWatch {
       const why = `swarmd on ${name} did not restart, but reached too few managers or was suspended`;
       return { startMs: now.nowMs - elapsedMs, why, hasRebooted: false };
     }
-    const [notedTime, notedBootId = this.bootId] = this.file.note(LEADER_SEEN_NOTE)?.split(' ') ?? [];
+    const [notedTime, notedBootId = this.bootId] = this.#note?.split(' ') ?? [];
     const startMs = Number(notedTime) || now.nowMs;
     if (notedBootId !== this.bootId) return { startMs, why: `the machine ${name} restarted`, hasRebooted: true };
     const isBootKnown = notedBootId !== '';
@@ -89,22 +97,35 @@ export class OutageWatch {
   }
 }
 
-/** Stores the boot id that a node has reported. If the node had another one before, returns the time of its reboot. */
-export function recordBoot(file: HistoryFile, nodeId: string, boot: Boot, nowMs: number): number | undefined {
-  const key = keyPrefix(nodeId);
-  const value = Buffer.from(boot.id);
-  const [old] = file.withPrefix(BOOTS, key, 1);
-  const isSameBoot = old !== undefined && value.equals(old.value);
-  // An unchanged record is written again once a day, so that it does not expire while its node exists.
-  if (isSameBoot && nowMs - old.endMs < DAY_MS) return undefined;
-  file.put([newerRecord({ series: BOOTS, key, subject: '', endMs: nowMs, value }, old, nowMs)]);
-  if (old === undefined || isSameBoot) return undefined;
-  // The reported boot time is used only if it is later than the old record. A node in a system container may report the
-  // boot time of its host, which is earlier.
-  return boot.atMs > old.endMs ? boot.atMs : nowMs;
+/**
+ * Stores the boot ids that nodes have reported, in one write. Returns the times of the reboots of those nodes that had
+ * another one before, by node id.
+ */
+export async function recordBoots(
+  file: HistoryFile,
+  boots: readonly (readonly [nodeId: string, Boot])[],
+  nowMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  const keys = boots.map(([nodeId]) => keyPrefix(nodeId));
+  const stored = await file.withPrefixes(BOOTS, keys, 1);
+  const records: HistoryRecord[] = [];
+  const reboots = new Map<string, number>();
+  for (const [at, [nodeId, boot]] of boots.entries()) {
+    const value = Buffer.from(boot.id);
+    const old = stored[at]?.[0];
+    const isSameBoot = old !== undefined && value.equals(old.value);
+    // An unchanged record is written again once a day, so that it does not expire while its node exists.
+    if (isSameBoot && nowMs - old.endMs < DAY_MS) continue;
+    records.push(newerRecord({ series: BOOTS, key: keyPrefix(nodeId), subject: '', endMs: nowMs, value }, old, nowMs));
+    // The reported boot time is used only if it is later than the old record. A node in a system container may report
+    // the boot time of its host, which is earlier.
+    if (old !== undefined && !isSameBoot) reboots.set(nodeId, boot.atMs > old.endMs ? boot.atMs : nowMs);
+  }
+  if (records.length > 0) await file.put(records);
+  return reboots;
 }
 
 /** Removes the boot ids of nodes that have reported none for as long as the history is kept. */
-export function expireBoots(file: HistoryFile, nowMs: number): void {
-  file.expire(BOOTS, nowMs - KEPT_MS, PAGE_SIZE);
+export function expireBoots(file: HistoryFile, nowMs: number): Promise<void> {
+  return file.expire(BOOTS, nowMs - KEPT_MS, PAGE_SIZE);
 }

@@ -6,7 +6,7 @@ import {
   type HistoryRecord,
   type TimelineEntry,
 } from '../../../api/index.js';
-import { DAY_MS, LONG_STEP, MINUTE_MS, oneLine, type Clock, type Pace } from '../../../base/index.js';
+import { compareTexts, DAY_MS, LONG_STEP, MINUTE_MS, oneLine, type Clock, type Pace } from '../../../base/index.js';
 import { KEPT_MS } from '../model/ranges.js';
 import { decodeValues, keyPrefix, newerRecord, PAGE_SIZE, recordKey, type HistoryFile } from './history-file.js';
 
@@ -58,42 +58,37 @@ export class Timeline {
   ) {}
 
   /**
-   * Adds an event. A repetition only increases the count of the last entry of its topic. Any other event becomes an
-   * entry, which replaces an entry with the same topic and start time.
+   * Adds events, in one write. A repetition only increases the count of the last entry of its topic. Any other event
+   * becomes an entry, which replaces an entry with the same topic and start time.
    */
-  add(event: TimelineEvent): void {
-    const entry = entryOf(event);
-    const earlier = COUNTED_KINDS.includes(event.kind) ? this.latest(event.topic) : [];
-    const [last] = earlier;
-    if (last === undefined || !isRepetition(entry, earlier)) return this.put(entry);
-
-    const isOnAnotherNode = last.nodeId !== entry.nodeId;
-    this.put({
-      ...entry,
-      ...(isOnAnotherNode && { nodeId: '', what: event.whatOnSeveralNodes ?? entry.what }),
-      id: last.id,
-      startMs: last.startMs,
-      endMs: Math.max(entry.endMs, last.endMs),
-      count: last.count + 1,
-    });
+  async add(events: readonly TimelineEvent[]): Promise<void> {
+    const counted = events.filter(({ kind }) => COUNTED_KINDS.includes(kind));
+    const latest = await this.latest(counted.map(({ topic }) => topic));
+    const entries = new Map<string, TimelineEntry>();
+    for (const event of events) {
+      const earlier = latest.get(event.topic);
+      const entry = countedEntry(event, earlier ?? []);
+      entries.set(entry.id, entry);
+      if (earlier !== undefined) latest.set(event.topic, latestWith(entry, earlier));
+    }
+    await this.put([...entries.values()]);
   }
 
-  /** Stores the entry under its id. */
-  put(entry: TimelineEntry): void {
-    const fields = {
-      series: SERIES,
-      key: entry.id,
-      subject: `${entry.kind} ${entry.service || entry.stack || entry.nodeId}`,
-      endMs: entry.isOngoing ? ONGOING_MS : entry.endMs,
-      value: toBinary(TimelineEntrySchema, entry),
-    };
-    const [old] = this.file.withPrefix(SERIES, entry.id, 1);
-    this.file.put([newerRecord(fields, old, this.clock.nowMs())]);
+  /** Stores the entries under their ids, in one write. */
+  async put(entries: readonly TimelineEntry[]): Promise<void> {
+    if (entries.length === 0) return;
+    const ids = entries.map(({ id }) => id);
+    const stored = await this.file.withPrefixes(SERIES, ids, 1);
+    const nowMs = this.clock.nowMs();
+    await this.file.put(entries.map((entry, at) => newerRecord(recordFieldsOf(entry), stored[at]?.[0], nowMs)));
   }
 
-  /** The last few entries of a topic, the newest first. */
-  latest(topic: string): readonly TimelineEntry[] {
-    return decodeValues(TimelineEntrySchema, this.file.withPrefix(SERIES, keyPrefix(topic), SLOW_REPETITION_ENTRIES));
+  /** The last few entries of each topic, the newest first. */
+  async latest(topics: readonly string[]): Promise<Map<string, readonly TimelineEntry[]>> {
+    const distinct = [...new Set(topics)];
+    if (distinct.length === 0) return new Map();
+    const stored = await this.file.withPrefixes(SERIES, distinct.map(keyPrefix), SLOW_REPETITION_ENTRIES);
+    return new Map(distinct.map((topic, at) => [topic, decodeValues(TimelineEntrySchema, stored[at] ?? [])]));
   }
 
   ongoing(pace: Pace): Promise<readonly TimelineEntry[]> {
@@ -106,7 +101,7 @@ export class Timeline {
     const entries = new Map<string, TimelineEntry>();
     let cursor: Pick<HistoryRecord, 'endMs' | 'key'> | undefined = { endMs: sinceMs, key: '' };
     while (cursor !== undefined) {
-      const page = this.file.after(SERIES, cursor, PAGE_SIZE);
+      const page: readonly HistoryRecord[] = await this.file.after(SERIES, cursor, PAGE_SIZE);
       for (const entry of decodeValues(TimelineEntrySchema, page)) entries.set(entry.id, entry);
       cursor = page.length === PAGE_SIZE ? page.at(-1) : undefined;
       if (pace.isDue(LONG_STEP)) await pace.rest();
@@ -116,9 +111,45 @@ export class Timeline {
 
   /** Removes a page of expired entries, and all entries beyond the limit on their number. */
   async trim(nowMs: number, pace: Pace): Promise<void> {
-    this.file.expire(SERIES, nowMs - KEPT_MS, PAGE_SIZE);
-    while (this.file.evict(SERIES, ENTRIES_MAX)) await pace.rest();
+    await this.file.expire(SERIES, nowMs - KEPT_MS, PAGE_SIZE);
+    while (await this.file.evict(SERIES, ENTRIES_MAX)) await pace.rest();
   }
+}
+
+function recordFieldsOf(entry: TimelineEntry): Omit<HistoryRecord, '$typeName' | 'version'> {
+  return {
+    series: SERIES,
+    key: entry.id,
+    subject: `${entry.kind} ${entry.service || entry.stack || entry.nodeId}`,
+    endMs: entry.isOngoing ? ONGOING_MS : entry.endMs,
+    value: toBinary(TimelineEntrySchema, entry),
+  };
+}
+
+/**
+ * The entry that stands for an event: a new one, or the last one of its topic with a higher count.
+ * @param earlier the last entries of that topic, the newest first.
+ */
+function countedEntry(event: TimelineEvent, earlier: readonly TimelineEntry[]): TimelineEntry {
+  const entry = entryOf(event);
+  const [last] = earlier;
+  if (last === undefined || !isRepetition(entry, earlier)) return entry;
+
+  const isOnAnotherNode = last.nodeId !== entry.nodeId;
+  return {
+    ...entry,
+    ...(isOnAnotherNode && { nodeId: '', what: event.whatOnSeveralNodes ?? entry.what }),
+    id: last.id,
+    startMs: last.startMs,
+    endMs: Math.max(entry.endMs, last.endMs),
+    count: last.count + 1,
+  };
+}
+
+/** The last entries of a topic, as the file will have them once it has this entry. */
+function latestWith(entry: TimelineEntry, earlier: readonly TimelineEntry[]): readonly TimelineEntry[] {
+  const entries = [entry, ...earlier.filter(({ id }) => id !== entry.id)];
+  return entries.sort((a, b) => compareTexts(b.id, a.id)).slice(0, SLOW_REPETITION_ENTRIES);
 }
 
 function entryOf(event: TimelineEvent): TimelineEntry {

@@ -56,8 +56,7 @@ export class DiskMeter {
     return {
       size: () => file.size(),
       read: (position, length) => file.read(position, length),
-      write: (position, chunks) =>
-        writeThrough ? this.#measured(() => file.write(position, chunks)) : file.write(position, chunks),
+      write: (...given) => (writeThrough ? this.#measured(() => file.write(...given)) : file.write(...given)),
       truncate: (length) => file.truncate(length),
       sync: () => this.#measured(() => file.sync()),
       close: () => file.close(),
