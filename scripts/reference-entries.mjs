@@ -154,6 +154,11 @@ export const LABELS = {
     USER,
     'the number of [GPUs](../deploy/devices.md#gpus) that each task has to itself, or `all` to share them',
   ],
+  pid: [
+    'container',
+    USER,
+    "`host`: see the machine's processes, on nodes that allow [privileges](../deploy/devices.md)",
+  ],
   privileged: ['container', USER, '`true`: run [privileged](../deploy/devices.md), on nodes that allow it'],
   'post-start': [
     'container',

@@ -6,6 +6,7 @@ import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js'
 import {
   SINCE_0_11,
   SINCE_0_13,
+  SINCE_0_15,
   CONTAINERS_ABILITY,
   deviceAbility,
   GPUS_ABILITY,
@@ -31,6 +32,7 @@ export interface Need<Kind extends Ability = Ability> {
 const NEEDS: readonly ((spec: TaskSpec) => readonly Need[])[] = [
   portNeeds,
   rightsNeeds,
+  pidNeeds,
   hookNeeds,
   networkModeNeeds,
   folderNeeds,
@@ -64,7 +66,7 @@ export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'
 
 /** The needs that the flags of a node decide about. */
 export function rightsNeeds(spec: TaskSpec | undefined): readonly Need<string>[] {
-  const { devices, gpus, privileged } = rightsOf(spec);
+  const { devices, gpus, privileged, hasHostPid } = rightsOf(spec);
   const need = (ability: string, what: string, flag: string): Need<string> => ({
     ability,
     lack: `does not allow ${what}`,
@@ -75,10 +77,15 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need<string>[]
       need(deviceAbility(hostPath), hostPath, `--allow-device ${hostPath}, and check that the device exists`),
     ),
     ...(gpus === 0 ? [] : [need(GPUS_ABILITY, 'GPUs', '--allow-gpus, and check that nvidia-smi -L lists a GPU')]),
-    ...(privileged || allowsPrivilegedHooks(containerLabelsOf(spec))
+    ...(privileged || hasHostPid || allowsPrivilegedHooks(containerLabelsOf(spec))
       ? [need(PRIVILEGED_ABILITY, 'privileged tasks', '--allow-privileged')]
       : []),
   ];
+}
+
+function pidNeeds(spec: TaskSpec): readonly Need[] {
+  if (!rightsOf(spec).hasHostPid) return NONE;
+  return [{ ability: SINCE_0_15, lack: 'does not support pid: host', remedy: 'upgrade swarmd' }];
 }
 
 function hookNeeds(spec: TaskSpec): readonly Need[] {

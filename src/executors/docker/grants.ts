@@ -94,7 +94,7 @@ async function nvidiaList(signal: AbortSignal): Promise<string> {
 
 /** The fields of `HostConfig` for the task's rights. Only its spec counts, never the labels of its image. */
 export function rightsConfig(task: Task, otherDevices: readonly object[]): object {
-  const { devices, gpus, privileged } = rightsOf(task.spec);
+  const { devices, gpus, privileged, hasHostPid } = rightsOf(task.spec);
   const Devices = [
     ...otherDevices,
     ...devices.map(({ hostPath, containerPath, permissions }) => ({
@@ -108,6 +108,7 @@ export function rightsConfig(task: Task, otherDevices: readonly object[]): objec
     ...(Devices.length === 0 ? {} : { Devices }),
     ...(gpus === 0 ? {} : { DeviceRequests: [{ Driver: 'nvidia', Capabilities: [['gpu']], ...cards }] }),
     ...(privileged ? { Privileged: true } : {}),
+    ...(hasHostPid ? { PidMode: 'host' } : {}),
   };
 }
 

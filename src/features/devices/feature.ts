@@ -1,10 +1,13 @@
+import { SINCE_0_15 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import {
   DEVICES_LABEL,
   GPUS_LABEL,
   parseDevices,
   parseGpus,
+  parsePid,
   parsePrivileged,
+  PID_LABEL,
   PRIVILEGED_LABEL,
 } from './model/index.js';
 
@@ -21,6 +24,13 @@ export const devices: Feature = {
       place: 'container',
       check: (value) => parseGpus(value) !== 0,
       loss: 'new tasks may get no GPUs',
+    },
+    [PID_LABEL]: {
+      deploy: 'admin',
+      place: 'container',
+      ability: SINCE_0_15,
+      check: parsePid,
+      loss: "tasks may go to nodes that hide the machine's processes from them",
     },
     [PRIVILEGED_LABEL]: {
       deploy: 'admin',

@@ -126,6 +126,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
 
   'The engine gets it as it is. A wrong value ends the task, as the mistyped command does.': list(
     `services.*.entrypoint, services.*.user, services.*.read_only, services.*.privileged, services.*.init,
+    services.*.pid,
     services.*.logging, services.*.sysctls, services.*.ulimits, services.*.oom_score_adj, services.*.cpus,
     services.*.mem_limit, services.*.pids_limit, services.*.post_start, services.*.post_start.*.command,
     services.*.post_start.*.user, services.*.post_start.*.privileged, services.*.post_start.*.working_dir,

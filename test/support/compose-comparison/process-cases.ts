@@ -133,6 +133,10 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
       { outside: 'wget -qO- $HOST:${P}09/group | head -c 4', is: 'root' },
     ],
   },
+  'the processes of the host': {
+    services: { collector: { pid: 'host' } },
+    observations: [inside('pidof dockerd >/dev/null && echo seen', 'seen')],
+  },
   'a device, and limits under deploy': {
     services: {
       device: {

@@ -284,13 +284,13 @@ it('names every key in the way in one message, also what a stock leader would ig
   await world.put('node', create(NodeSchema, { id: 'n2', description }));
   world.members = [groupMember('n2', '10.0.0.2', { leader: true })];
   answers['config'] = config({
-    db: { pid: 'host', networks: { a: { ipv4_address: '10.0.0.2' } }, 'x-note': 1 },
+    db: { ipc: 'host', networks: { a: { ipv4_address: '10.0.0.2' } }, 'x-note': 1 },
     web: { build: {}, depends_on: { db: {} }, ports: [{ target: 80, published: '80-81' }] },
   });
   const { code, err } = await world.run('stack deploy shop --plan');
   expect(err.match(/(?<=^ {2}services\.)[^:]+/gm)).toEqual([
+    'db.ipc',
     'db.networks.a.ipv4_address',
-    'db.pid',
     'web.image',
     'web.ports.0',
     'web',

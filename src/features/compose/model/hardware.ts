@@ -1,16 +1,24 @@
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from '../../devices/model/index.js';
+import { DEVICES_LABEL, GPUS_LABEL, PID_LABEL, PRIVILEGED_LABEL } from '../../devices/model/index.js';
 import type { Named, NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * Translates `devices`, `gpus` and `privileged` into container labels, because a swarm's spec has no fields for them.
+ * Translates `devices`, `gpus`, `privileged` and `pid` into container labels, because a swarm's spec has no fields for
+ * them.
  */
 export function hardwareLabels(member: NamedService, remarks: Remarks): Named<string | undefined> {
   return {
     [DEVICES_LABEL]: devicesOf(member, remarks).join(',') || undefined,
     [GPUS_LABEL]: gpusOf(member, remarks),
     [PRIVILEGED_LABEL]: member.service.privileged === true ? 'true' : undefined,
+    [PID_LABEL]: pidOf(member, remarks),
   };
+}
+
+function pidOf({ name, service: { pid } }: NamedService, remarks: Remarks): string | undefined {
+  if (!pid || pid === 'host') return pid || undefined;
+  remarks.refuse(`services.${name}.pid`, 'tasks do not see the processes of other containers: use host, or remove it');
+  return undefined;
 }
 
 function devicesOf({ name, service }: NamedService, remarks: Remarks): readonly string[] {

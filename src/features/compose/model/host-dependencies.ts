@@ -107,10 +107,11 @@ function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectServic
  * serve just as well, so such a key pins only a service that was taken over from Compose.
  */
 function machinePartOf(service: ProjectService): string | undefined {
-  const { network_mode, devices = [], privileged } = service;
+  const { network_mode, devices = [], privileged, pid } = service;
   if (network_mode === 'host' || network_mode === 'bridge') return `network_mode: ${network_mode}`;
   if (devices.length > 0) return 'devices';
   if (privileged === true) return 'privileged';
+  if (pid === 'host') return 'pid: host';
   return logsToMachine(service) ? `the log driver ${service.logging?.driver}` : undefined;
 }
 

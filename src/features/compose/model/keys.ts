@@ -9,7 +9,7 @@ export const UNCHANGED_KEYS = words(`cap_add cap_drop command dns dns_opt dns_se
 const TRANSLATED_KEYS =
   words(`build configs container_name cpus credential_spec depends_on deploy devices entrypoint environment
   extra_hosts gpus hostname image labels links mem_limit mem_reservation network_mode networks pids_limit platform ports
-  post_start privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
+  pid post_start privileged pull_policy restart scale secrets security_opt shm_size tmpfs ulimits volumes`);
 
 /**
  * The keys of a service that are accepted and not translated. Compose has applied them already, or they change nothing
@@ -47,10 +47,7 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   ],
   [/^cpu/, 'a swarm limits only the number of CPUs: use cpus'],
   [/^mem|^oom/, 'a stack limits only the amount of memory: use mem_limit'],
-  [
-    /^(pid|ipc|uts|cgroup|userns_mode)$/,
-    'tasks share no namespaces: remove it, or leave this service to docker compose',
-  ],
+  [/^(ipc|uts|cgroup|userns_mode)$/, 'tasks share no namespaces: remove it, or leave this service to docker compose'],
   [/^volumes_from$/, 'tasks do not see other containers: mount the same named volume in both services'],
   [/^external_links$/, 'tasks do not see other containers: join both to an external overlay network'],
   [/^runtime$/, "tasks use the engine's default runtime: remove it, and set default-runtime on the nodes, or use gpus"],

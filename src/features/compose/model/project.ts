@@ -68,6 +68,7 @@ export interface ProjectService {
   readonly devices?: readonly (string | Named<string>)[];
   readonly gpus?: readonly DeviceRequest[];
   readonly privileged?: boolean;
+  readonly pid?: string | null;
   readonly post_start?: readonly { readonly command?: readonly string[] | null }[];
   readonly ulimits?: Named<number | object>;
   readonly logging?: Logging;

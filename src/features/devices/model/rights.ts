@@ -1,5 +1,5 @@
 import { containerLabelsOf, parseSwitch, unlessWrong, wrongLabel, type TaskSpec } from '../../../api/index.js';
-import { DEVICES_LABEL, GPUS_LABEL, PRIVILEGED_LABEL } from './labels.js';
+import { DEVICES_LABEL, GPUS_LABEL, PID_LABEL, PRIVILEGED_LABEL } from './labels.js';
 
 /** The kind of generic resource under which nodes offer their cards. */
 export const GPU_RESOURCE = 'gpu';
@@ -20,15 +20,23 @@ export interface Rights {
   /** The number of cards that it has to itself, or all of them, shared. */
   readonly gpus: number | 'all';
   readonly privileged: boolean;
+  /** Whether it sees the processes of its machine, as with `docker run --pid host`. */
+  readonly hasHostPid: boolean;
 }
 
 /** What the container's labels ask for. A wrong label asks for nothing. */
 export function rightsOf(spec: TaskSpec | undefined): Rights {
-  const { [DEVICES_LABEL]: devices, [GPUS_LABEL]: gpus, [PRIVILEGED_LABEL]: privileged } = containerLabelsOf(spec);
+  const {
+    [DEVICES_LABEL]: devices,
+    [GPUS_LABEL]: gpus,
+    [PRIVILEGED_LABEL]: privileged,
+    [PID_LABEL]: pid,
+  } = containerLabelsOf(spec);
   return {
     devices: unlessWrong(() => parseDevices(devices)) ?? [],
     gpus: unlessWrong(() => parseGpus(gpus)) ?? 0,
     privileged: unlessWrong(() => parsePrivileged(privileged)) ?? false,
+    hasHostPid: pid !== undefined && unlessWrong(() => parsePid(pid)) === true,
   };
 }
 
@@ -80,4 +88,10 @@ export function parseGpus(value = ''): Rights['gpus'] {
 
 export function parsePrivileged(value = 'false'): boolean {
   return parseSwitch(PRIVILEGED_LABEL, value);
+}
+
+/** Whether the value asks for the machine's process namespace, which is the only one that a task can share. */
+export function parsePid(value: string): boolean {
+  if (value.trim() !== 'host') throw wrongLabel(PID_LABEL, value, 'must be host', 'host');
+  return true;
 }
