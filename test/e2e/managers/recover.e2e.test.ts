@@ -140,3 +140,40 @@ requires({ cli: true })('three managers that go back to disk snapshots of differ
     expect(await configNames(a)).toEqual(['kept']);
   });
 });
+
+requires({ cli: true })('a manager that goes back to a time with another member id', () => {
+  const swarm = new TestSwarm(useLab());
+
+  it('stops leading, and continues from its own state if it is forced', async () => {
+    const [a, b, c] = await Promise.all([swarm.ours('a'), swarm.ours('b'), swarm.ours('c')]);
+    await init(a);
+    await join(b, a, 'manager');
+    await join(c, a, 'manager');
+    await a.docker.ok(words('node demote b c'), SLOW);
+    await shows(a, { a: 'Leader', b: '', c: '' });
+    await a.process.stop();
+    cpSync(a.swarmDir, `${a.swarmDir}.snapshot`, { recursive: true });
+    await a.process.start();
+    await shows(a, { a: 'Leader', b: '', c: '' });
+    await a.docker.ok(words('node promote b c'));
+    await shows(a, { a: 'Manager', b: 'Manager', c: 'Manager' });
+    await b.docker.ok(words('node demote a'), SLOW);
+    await shows(b, { a: '', b: 'Manager', c: 'Manager' });
+    await b.docker.ok(words('node promote a'));
+    await shows(b, { a: 'Manager', b: 'Manager', c: 'Manager' });
+    await b.docker.ok(words('config create later -'), { stdin: 'later' });
+
+    await a.process.kill();
+    rmSync(a.swarmDir, { recursive: true });
+    renameSync(`${a.swarmDir}.snapshot`, a.swarmDir);
+    await a.process.start();
+    await waitFor('its stop', async () => (await swarmInfo(a)).Error.includes('The swarm has two histories'), SLOW);
+    expect(await configNames(b)).toEqual(['later']);
+    expect(await runOn(a, words(`swarmd set-address --manager ${b.addr}`))).toMatchObject({ code: 0 });
+    expect((await doctorFinds(b, 'manager-needs-recovery')).what).toMatch(/^manager a .* changes that the others lack/);
+
+    await Promise.all([b.process.stop(), c.process.stop()]);
+    await a.docker.ok(['swarm', 'init', '--force-new-cluster', ...a.flags], SLOW);
+    expect(await configNames(a)).toEqual([]);
+  });
+});
