@@ -327,6 +327,7 @@ export const VARIABLES = {
     '`swarmctl stack deploy`',
     'default for `--file`. The other variables of Compose and docker apply too',
   ],
+  PWD: ['`swarmctl stack deploy`', 'as in Compose, the path of the current folder, with its symbolic links'],
   SUDO_USER: [
     '`swarmctl stack deploy`',
     'if it is set, as under sudo, a project is refused if it uses an unset variable or a missing bind source below `/root`',

@@ -75,7 +75,10 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
   const nodesOf = async (service: string) =>
     (await runningTasks(m1.docker, service)).toSorted((a, b) => a.Name.localeCompare(b.Name)).map(({ Node }) => Node);
   const fill = ({ engine }: OurMachine, volume: string) =>
-    engine.ok([...words(`run --rm --network none --volume ${volume}:/data busybox touch`), `/data/${volume}`]);
+    engine.ok([
+      ...words(`run --rm --network none --volume ${volume}:/data busybox sh -c`),
+      `echo row >/data/${volume}`,
+    ]);
 
   it('stay with the first copy when a spread service is scaled up and down', LONG, async () => {
     await run(await checkout(spread(1)), 'swarmctl stack deploy kv --yes');

@@ -58,6 +58,16 @@ describe('volumes that exist without a record', () => {
     expect(places()).toEqual(['w3', 'm1', 'w2']);
   });
 
+  it('get the replica that service scale adds, or a warning if two nodes have one', async () => {
+    const { deploy, run, places, create } = await start();
+    await deploy(kvFile({ replicas: 1 }, PER_SLOT));
+    const [first = ''] = places();
+    create(first, 'shop_kv-2');
+    for (const node of ['w2', 'w3']) create(node, 'shop_kv-3');
+    expect(await run('service scale shop_kv=3')).toContain('each have a volume shop_kv-3');
+    expect(places().slice(0, 2)).toEqual([first, first]);
+  });
+
   it('get the replica that a deployment adds to a service that is not spread', async () => {
     const { deploy, places, create } = await start();
     await deploy(kvFile({ replicas: 1 }, PER_SLOT));

@@ -49,6 +49,7 @@ import {
   unbuiltImages,
 } from './images.js';
 import { machineLogins } from './machine-logins.js';
+import { claimsByNode } from './node-data.js';
 import { prepare, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
@@ -231,18 +232,6 @@ async function agreeOn(
     await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
   }
   return { planned, claims: claimsByNode(translated) };
-}
-
-function claimsByNode({ claims, spreadClaims, deployTarget }: Prepared): NonNullable<Agreed['claims']> {
-  return [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')].map(([nodeId, volumes]) => ({
-    volumes,
-    nodeId,
-    node: deployTarget.hostnames.get(nodeId) ?? '',
-    spread: volumes.flatMap((volume) => {
-      const otherNodeIds = spreadClaims.get(volume);
-      return otherNodeIds === undefined ? [] : { volume, otherNodeIds: [...otherNodeIds] };
-    }),
-  }));
 }
 
 /** For a first deployment, reports where each volume's data come from, and what a takeover changes. */

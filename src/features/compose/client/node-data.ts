@@ -2,6 +2,7 @@ import { create, NodeInventorySchema } from '../../../api/index.js';
 import { Code, isSwarmError, shellWord } from '../../../base/index.js';
 import { listCopies } from '../../data/client/copies.js';
 import { isVolumeName, VolumeUsers } from '../../data/model/index.js';
+import type { VolumeClaim } from '../../deployments/client/submit.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { engineVolumeOf } from '../../inventory/model/index.js';
 import { containersOfStack } from '../model/folder-roots.js';
@@ -96,6 +97,23 @@ export async function findData(
     return names.flatMap((name) => (isTakenOver(name) ? [] : { name, hostname }));
   });
   return { holders, claims, spreadClaims, conflict: conflicts[0] && conflictWith(conflicts[0], deployTarget) };
+}
+
+/** The claims as the leader takes them, with one entry for each node. */
+export function claimsByNode({
+  claims,
+  spreadClaims,
+  deployTarget,
+}: Claims & { readonly deployTarget: DeployTarget }): readonly VolumeClaim[] {
+  return [...Map.groupBy(claims.keys(), (volume) => claims.get(volume) ?? '')].map(([nodeId, volumes]) => ({
+    volumes,
+    nodeId,
+    node: deployTarget.hostnames.get(nodeId) ?? '',
+    spread: volumes.flatMap((volume) => {
+      const otherNodeIds = spreadClaims.get(volume);
+      return otherNodeIds === undefined ? [] : { volume, otherNodeIds: [...otherNodeIds] };
+    }),
+  }));
 }
 
 /**

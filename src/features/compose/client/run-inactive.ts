@@ -13,6 +13,7 @@ import {
 import { NEVER, newId, refusal } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { readPreview } from '../../previews/client/previews.js';
+import { assignClaim } from '../../deployments/client/submit.js';
 import { withCopied } from '../model/builds.js';
 import { withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -21,6 +22,7 @@ import type { ComposeDeps } from './deps.js';
 import { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
 import { buildImages, deliverableOf, deliverImages, namesOf } from './images.js';
+import { claimsByNode } from './node-data.js';
 import { prepare } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
@@ -82,7 +84,7 @@ export async function openInactive(
   await using cleanUp = new AsyncDisposableStack();
   const built = await buildImages(deps, source, cleanUp);
   const prepared = built.size > 0 ? await prepare(deps, source, built) : first;
-  const { deployTarget, claims, directories } = prepared;
+  const { deployTarget, directories } = prepared;
   const images = namesOf(built);
   const finder = new ImageFinder(deps, prepared, { built: images, isPlan: false });
   await deliverImages(deps, { stack, images: deliverableOf(built), steps: [], deployTarget }, finder);
@@ -90,9 +92,7 @@ export async function openInactive(
   const { items } = await projectItems(deps, { stack, file, deployTarget, find: finder.find, loginFor: undefined });
   for (const path of directories) toolchain.docker.makeDirectory(path);
   await bindFolders(deps, prepared.folders.bound, deployTarget);
-  for (const [volume, nodeId] of claims) {
-    await connection.data.assignData({ volumes: [volume], nodeId, keepOutdated: true }, connection.call);
-  }
+  for (const claim of claimsByNode(prepared)) await assignClaim(connection, claim);
   return createForRun(connection, items, { stack, prefix: `${stack}_run-${newId(machine.files.random).slice(0, 8)}` });
 }
 

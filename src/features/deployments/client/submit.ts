@@ -154,10 +154,9 @@ export async function submitDeployment(
       if (!isClaimed && claims.length > 0) {
         // Check the plan before assigning the volumes: a deployment that ran meanwhile may use them on another node.
         if (await planned.isOutdated()) throw new PlanOutdated(stack);
-        for (const { volumes, nodeId, node, spread = [] } of claims) {
-          const request = { volumes: [...volumes], nodeId, keepOutdated: true, spread };
-          await connection.data.assignData(request, connection.call);
-          for (const volume of volumes) assigned.set(volume, node);
+        for (const claim of claims) {
+          await assignClaim(connection, claim);
+          for (const volume of claim.volumes) assigned.set(volume, claim.node);
         }
       }
       const outcome = await reportingLoss(connection, planned.deploy({ ...order, snapshots }, takeOver), report);
@@ -172,6 +171,13 @@ export async function submitDeployment(
     for (const [volume, node] of assigned) await report({ kind: 'volume-stays-assigned', volume, node });
     throw error;
   }
+}
+
+export async function assignClaim(
+  { data, call }: Connection,
+  { volumes, nodeId, spread = [] }: VolumeClaim,
+): Promise<void> {
+  await data.assignData({ volumes: [...volumes], nodeId, keepOutdated: true, spread }, call);
 }
 
 /** Repeats an attempt to plan, ask and deploy for as long as it throws PlanOutdated. */
