@@ -2,11 +2,12 @@
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { rolldown } from 'rolldown';
 
 import { onInterrupt, runChild } from './children.mjs';
 import { faultPoints } from './fault-points.mjs';
+import { SeedWatch } from './seed-watch.mjs';
 import { commandOf, HELP, parseOptions, SIMULATORS } from './sim-options.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -15,8 +16,6 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const NODE = [`${root}node_modules/.bin/node`].find((path) => existsSync(path)) ?? process.execPath;
 
 const PROGRESS_PERIOD_MS = 60_000;
-/** Maximum processor time of a seed. Most take a second or two. */
-const SEED_SECONDS_MAX = 300;
 /** Unit of the processor times in /proc. */
 const TICKS_PER_SECOND = 100;
 
@@ -24,8 +23,10 @@ const options = readOptions();
 const runs = options.only.map((name) => {
   return { name, seeds: options.seeds ?? SIMULATORS[name].seeds, started: 0, done: 0, faults: 0 };
 });
-/** The running processes: their seed, and the processor time at its start. */
+/** The running processes: their seed, and the watch on its time. */
 const busy = new Map();
+/** The pairs of actions that the seeds of `copies` have met. */
+const metPairs = new Set();
 
 const directory = mkdtempSync(join(tmpdir(), 'swarmkit-sim-'));
 /** The product reads its version from two folders above its code. */
@@ -39,6 +40,7 @@ onInterrupt(() => {
 
 say(`to repeat: ${commandOf(options)}`);
 await bundle();
+const { COMPLETE_SEEDS, pairReport } = await import(pathToFileURL(`${code}/pairs.mjs`).href);
 const timer = setInterval(lookAround, PROGRESS_PERIOD_MS);
 await Promise.all(Array.from({ length: options.processes }, runProcesses));
 clearInterval(timer);
@@ -60,7 +62,7 @@ function readOptions() {
 async function bundle() {
   const made = await rolldown({
     cwd: root,
-    input: { simulators: 'test/scenarios/harness/seed-worker.test-helper.ts' },
+    input: { simulators: 'test/scenarios/harness/seed-worker.test-helper.ts', pairs: 'test/scenarios/copies/pairs.ts' },
     platform: 'node',
     plugins: options.only.includes('bugs') ? [faultPoints()] : [],
     logLevel: 'silent',
@@ -106,24 +108,24 @@ function giveSeed(child) {
   const send = (message) => child.send(message, () => undefined);
   if (run === undefined) return send('end');
   const seed = options.first + run.started++;
-  busy.set(child, { run, seed, startSeconds: processorSeconds(child) });
+  busy.set(child, { run, seed, watch: new SeedWatch(processorSeconds(child)) });
   send({ simulator: run.name, seed, isTraced: options.trace });
 }
 
 /** Counts the seed of a process, if it has one. */
-function finish(child, { fault, trace }) {
+function finish(child, { fault, trace, met = [] }) {
   const job = busy.get(child);
   busy.delete(child);
   if (job === undefined) return;
-  const { run, seed, isEndless } = job;
+  const { run, seed, hang } = job;
   run.done++;
+  for (const pair of met) metPairs.add(pair);
   if (trace !== undefined) process.stdout.write(`${trace}\n`);
   if (fault === undefined) return;
   run.faults++;
   process.exitCode = 1;
   const replay = commandOf({ only: [run.name], first: seed, seeds: 1, trace: true });
-  const text = isEndless ? `no end after ${SEED_SECONDS_MAX} s of processor time` : fault;
-  say(`FAULT ${run.name} ${seed}: ${text} | ${replay}`);
+  say(`FAULT ${run.name} ${seed}: ${hang ?? fault} | ${replay}`);
 }
 
 /** Prints the progress, and ends seeds that take too long. */
@@ -131,23 +133,24 @@ function lookAround() {
   const counts = runs.map(({ name, done, seeds }) => `${name} ${done}/${seeds}`);
   say(`${counts.join(', ')}; ${faultsText()}`);
   for (const [child, job] of busy) {
-    if (processorSeconds(child) - job.startSeconds < SEED_SECONDS_MAX) continue;
-    job.isEndless = true;
-    child.kill('SIGKILL');
+    job.hang = job.watch.look(processorSeconds(child), PROGRESS_PERIOD_MS / 1_000);
+    if (job.hang !== undefined) child.kill('SIGKILL');
   }
 }
 
-/** Processor time that a process has used. Always 0 where /proc does not tell it. */
+/** Processor time that a process has used. Undefined where /proc does not tell it. */
 function processorSeconds({ pid }) {
   try {
     const [user, system] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1).split(' ').slice(11, 13);
     return (Number(user) + Number(system)) / TICKS_PER_SECOND;
   } catch {
-    return 0;
+    return undefined;
   }
 }
 
 function summarize() {
+  const copies = runs.find(({ name }) => name === 'copies');
+  if (copies !== undefined && !options.trace) summarizePairs(copies);
   const rows = runs.map(({ name, started, done, faults }) => {
     const range = started === 0 ? '' : `${options.first} to ${options.first + started - 1}`;
     return [name, String(done), String(faults), range];
@@ -156,6 +159,16 @@ function summarize() {
     say(`${name.padEnd(11)} ${done.padStart(7)} ${faults.padStart(7)}  ${range}`.trimEnd());
   }
   say(faultsText());
+}
+
+/** A failed seed meets no pair, so missing pairs are a fault only in a run without others. */
+function summarizePairs(run) {
+  const { lines, missing } = pairReport(metPairs);
+  for (const line of [...lines, '']) say(line);
+  if (run.done < COMPLETE_SEEDS || run.faults > 0 || missing.length === 0) return;
+  run.faults++;
+  process.exitCode = 1;
+  say(`FAULT copies: ${run.done} seeds have not met ${missing.length} pairs of actions that are possible`);
 }
 
 function faultsText() {

@@ -22,6 +22,9 @@ import { FILE_BYTES } from './local-volumes.js';
 /** Time of a call to the engine. */
 const CALL_MS = 10;
 
+/** Size of a container's file whose name ends in `.large`. */
+const LARGE_FILE_BYTES = 2 ** 31;
+
 interface SimProjectDeps {
   readonly clock: Clock;
   /** False once the process has ended. The engine completes a call that it has got, but nobody takes the answer. */
@@ -37,7 +40,7 @@ export class SimProjects implements ComposeProjects {
   ) {}
 
   inspect(project: string): Promise<ContainerDetails[]> {
-    return this.#call(() => this.compose.containersOf(project).map(detailsOf));
+    return this.#call(() => this.compose.containersOf(project).map((one) => detailsOf(one, this.compose.hasRegistry)));
   }
 
   /** Simulated projects have no files of variables. */
@@ -160,18 +163,19 @@ function stateOf(container: ComposeContainer): PlainContainerState {
   return { startedAt: isUp(container) ? container.startedAt : '', isStarting: false, isRestarting };
 }
 
-function detailsOf(container: ComposeContainer): ContainerDetails {
+function detailsOf(container: ComposeContainer, isPulled: boolean): ContainerDetails {
   const { image, environment = {} } = container.config;
   const variables = Object.entries(environment).map(([name, value]) => [name, digestOfValue(value)] as const);
   return create(ContainerDetailsSchema, {
     container: composeContainerOf(entryOf(container)),
     image,
     imageId: `sha256:${digestOfValue(image)}`,
+    imageDigests: isPulled ? [`${image.replace(/:.*/, '')}@sha256:${digestOfValue(image)}`] : [],
     variables: Object.fromEntries(variables),
     hasImageCommand: true,
     writtenDirectories: writtenDirectories(container.files),
     ownFiles: {
-      filesBytes: container.files.length * FILE_BYTES,
+      filesBytes: container.files.reduce((sum, path) => sum + bytesOf(path), 0),
       logBytes: container.log.join().length,
       keepsSmallFiles: true,
       discardablePaths: discardablePaths(container),
@@ -180,5 +184,9 @@ function detailsOf(container: ComposeContainer): ContainerDetails {
 }
 
 function discardablePaths({ files }: ComposeContainer): string[] {
-  return [...pathsToDiscard(files.map((path) => ({ path, bytes: FILE_BYTES })))];
+  return [...pathsToDiscard(files.map((path) => ({ path, bytes: bytesOf(path) })))];
+}
+
+function bytesOf(path: string): number {
+  return path.endsWith('.large') ? LARGE_FILE_BYTES : FILE_BYTES;
 }

@@ -66,6 +66,8 @@ export class SimCompose {
   /** By id. */
   readonly containers = new Map<string, ComposeContainer>();
   script: ComposeScript = {};
+  /** Whether the images were pulled from a registry. */
+  hasRegistry = false;
   #count = 0;
   #isOff = false;
 

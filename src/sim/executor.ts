@@ -2,6 +2,7 @@ import {
   ExitError,
   TemporaryError,
   volumeMounts,
+  type ContainerFiles,
   type Controller,
   type ControllerLogMessage,
   type Dependencies,
@@ -40,6 +41,7 @@ import { SimProjects } from './compose-projects.js';
 import { SimCompose } from './compose.js';
 import { fillFolders } from './folder-volumes.js';
 import { handBack } from './handback.js';
+import { containerFilesOf, newImageVolumes, removeImageVolumes } from './image-volumes.js';
 import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess, type SimCommand } from './task-access.js';
 
@@ -69,6 +71,8 @@ export interface SimScript {
   /** Default: standard output. */
   readonly logStream?: LogStream;
   readonly exec?: SimCommand;
+  /** The paths that its image declares with `VOLUME`. */
+  readonly imageVolumes?: readonly string[];
   /** Called when the container starts to run and when it ends, whether or not an agent notices. */
   readonly onStart?: () => void;
   readonly onExit?: (exitCode: number) => void;
@@ -99,6 +103,8 @@ interface SimEngine {
 interface SimContainer {
   state: 'created' | 'running' | 'exited';
   readonly stack: string | undefined;
+  /** By path: the anonymous volumes that the engine has created for the image. */
+  readonly imageVolumes: Readonly<Record<string, string>>;
   exitCode: number;
   isSignalled?: boolean;
   readonly waiters: Set<() => void>;
@@ -131,6 +137,8 @@ export class SimExecutor implements Executor {
   /** Both are absent until {@link installCompose}. */
   compose: SimCompose | undefined;
   declare composeProjects?: SimProjects;
+  /** Absent until {@link reportFiles}. */
+  declare containerFiles?: ContainerFiles;
   readonly options: SimExecutorOptions;
   readonly clock: Clock;
 
@@ -162,6 +170,7 @@ export class SimExecutor implements Executor {
     next.imageSpace = this.imageSpace;
     next.description = this.description;
     if (this.compose !== undefined) next.installCompose(this.compose);
+    if (this.containerFiles !== undefined) next.reportFiles();
     this.#engine = { containers: new Map(), isAway: false };
     return next;
   }
@@ -178,6 +187,11 @@ export class SimExecutor implements Executor {
     });
     this.localVolumes.handBack = (order, signal) => handBack(order, { compose, clock, signal });
     return compose;
+  }
+
+  /** Lets the agent tell the leader of the volumes of images. Call it before the agent is created. */
+  reportFiles(): void {
+    this.containerFiles = containerFilesOf((taskId) => this.container(taskId));
   }
 
   /** Stops the engine. All calls fail until {@link startEngine}, and the agent stays. */
@@ -280,12 +294,17 @@ export class SimExecutor implements Executor {
   }
 
   /** Only for controllers. */
-  createContainer(taskId: string, { spec, serviceAnnotations }: Partial<Task> = {}): void {
+  createContainer(
+    taskId: string,
+    { spec, serviceAnnotations }: Partial<Task> = {},
+    imagePaths: readonly string[] = [],
+  ): void {
     if (this.#engine.containers.has(taskId)) return;
-    const volumes = localVolumeSources(spec);
     const mounts = containerOfSpec(spec)?.mounts ?? [];
+    const imageVolumes = newImageVolumes(taskId, imagePaths, mounts);
+    const volumes = [...localVolumeSources(spec), ...Object.values(imageVolumes)];
     const stack = stackOf({ annotations: serviceAnnotations });
-    const container: SimContainer = { state: 'created', stack, exitCode: 0, waiters: new Set() };
+    const container: SimContainer = { state: 'created', stack, imageVolumes, exitCode: 0, waiters: new Set() };
     this.#engine.containers.set(taskId, container);
     const labelsOf = (volume: string) => mounts.find(({ source }) => source === volume)?.volumeOptions?.labels;
     this.localVolumes.addUser(
@@ -296,8 +315,10 @@ export class SimExecutor implements Executor {
   }
 
   /** Only for controllers. */
-  removeContainer(taskId: string): void {
+  removeContainer(taskId: string, task?: Task): void {
+    const { imageVolumes = {} } = this.container(taskId) ?? {};
     this.lose(taskId);
+    removeImageVolumes(Object.values(imageVolumes), task, this.localVolumes);
   }
 }
 
@@ -345,7 +366,7 @@ export class SimController implements Controller {
     }
     fail(this.#script.prepareError);
     if (this.#task.volumes.length > 0) await volumeMounts(this.#task, this.dependencies, signal);
-    this.#executor.createContainer(this.#task.id, this.#task);
+    this.#executor.createContainer(this.#task.id, this.#task, this.#script.imageVolumes);
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
@@ -428,7 +449,7 @@ export class SimController implements Controller {
   async remove(): Promise<void> {
     this.#note('remove');
     this.#executor.checkEngine();
-    this.#executor.removeContainer(this.#task.id);
+    this.#executor.removeContainer(this.#task.id, this.#task);
   }
 
   async close(): Promise<void> {

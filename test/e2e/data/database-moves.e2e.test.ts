@@ -109,7 +109,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
       const rows = site.writer.acknowledged.filter((row) => row.volume === volume);
       await user.succeed(`service run ${stack}_dump --timeout 4m`);
       await user.succeed('data backup dumps --timeout 4m');
-      await site.judge(user.project);
+      await site.checkRows(user.project);
       await site.writer[Symbol.asyncDispose]();
 
       await site.cutPower(home);

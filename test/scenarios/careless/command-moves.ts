@@ -226,7 +226,6 @@ export async function acceptLoss(
   const { action = '', steps = [] } = (await find()) ?? {};
   const args = choose(remediesOf({ steps }).flatMap((remedy) => (remedy.kind === 'swarmctl' ? [remedy.args] : [])));
   assert(args?.[1] === 'assign', `the finding offers no assignment: ${action}`);
-  for (const one of args.slice(2, args.indexOf('--node'))) user.stage.givesUp(one, args.at(-1));
   await user.succeed(args.join(' '));
 }
 

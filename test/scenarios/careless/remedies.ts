@@ -31,7 +31,7 @@ export function remediesIn(text: string): readonly Remedy[] {
 }
 
 function commandsIn(text: string): readonly Remedy[] {
-  return [...text.matchAll(/\b(swarmctl|docker)(?= (.*?)(?:[,;:.)](?:\s|$)|$))/gm)].flatMap(
+  return [...text.matchAll(/\b(swarmctl|docker)(?= (.*?)(?:[,;:.)]+(?:\s|$)|$))/gm)].flatMap(
     ([, program, rest = '']) => {
       const words = rest.split(' ').map((word) => word.replaceAll("'", ''));
       const end = words.findIndex((word, at) => at >= 2 && !ARGUMENT.test(word));

@@ -1,4 +1,4 @@
-import type { Finding } from '../../../src/api/index.js';
+import type { DataLoss, Finding } from '../../../src/api/index.js';
 import type { Project } from './project.js';
 
 export interface Outcome {
@@ -11,6 +11,8 @@ export interface Outcome {
 export interface Running {
   /** What it has printed so far. */
   readonly text: string;
+  /** Those of which it has warned so far. Only the simulator can tell. */
+  readonly losses?: readonly DataLoss[];
   readonly isOver: boolean;
   /** Presses Ctrl-C, or kills it. The simulator knows only the first. */
   interrupt(isKilled: boolean): Promise<void>;
@@ -67,8 +69,6 @@ export interface Stage extends ShellStage {
   homeOf(volume: string): string;
   /** Waits until no container runs on the volume, and removes it at the engine's own socket. */
   wipe(node: string, volume: string, isMadeAnew: boolean): Promise<void>;
-  /** The user has told the swarm to forget this volume, or to continue with what a node has of it. */
-  givesUp(volume: string, node?: string): void;
   /** The user has deleted a volume of the second copy. For a stage whose judge keeps track of those. */
   deleted?(volume: string): void;
 
@@ -77,5 +77,5 @@ export interface Stage extends ShellStage {
   /** Whether all of the project runs, nothing else does, and no move is in progress. */
   isAtRest(project: Project): Promise<boolean>;
   /** @throws if data are lost, two servers had the same files, or the second copy had those of production. */
-  judge(project: Project): Promise<void>;
+  checkRows(project: Project): Promise<void>;
 }

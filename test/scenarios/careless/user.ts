@@ -91,7 +91,7 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
       'all to run after the last correction',
       async () => (await this.services()).every(isUpdated) && stage.isAtRest(this.project),
     );
-    await stage.judge(this.project);
+    await stage.checkRows(this.project);
     await this.#left.mustBeTold();
     for (const volume of this.#left.volumes) {
       this.seen.leftVolumes++;
@@ -223,9 +223,6 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
   }
 
   #forgot(line: string, { text }: Outcome): void {
-    for (const volume of line.split(' ').filter((word) => text.split('\n').includes(word))) {
-      this.stage.givesUp(volume);
-      this.#left.forget(volume);
-    }
+    for (const volume of line.split(' ').filter((word) => text.split('\n').includes(word))) this.#left.forget(volume);
   }
 }

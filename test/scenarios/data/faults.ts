@@ -62,7 +62,6 @@ export function ownMovesOf(stage: SimStage): readonly Move[] {
 async function wrongAssignment(user: CarelessUser): Promise<void> {
   const volumes = volumesOf(user.project);
   for (const node of [otherNode(user), user.home]) {
-    for (const volume of volumes) user.stage.givesUp(volume, node);
     await user.succeed(`data assign ${volumes.join(' ')} --node ${node}`);
     await user.stage.pass(8_000);
   }

@@ -3,6 +3,7 @@ import { MOVES } from '../careless/catalogue.js';
 import { firstProject } from '../careless/project.js';
 import { CarelessUser } from '../careless/user.js';
 import { runSeed, type SeedOptions } from '../harness/seed-run.test-helper.js';
+import type { Judge } from '../judge/judge.js';
 import { faultsOf, ownMovesOf } from './faults.js';
 import type { DataRules } from './rules.js';
 import { SimStage } from './stage.js';
@@ -10,7 +11,7 @@ import { SimStage } from './stage.js';
 const MOVES_PER_SEED = 10;
 const LINGER_MS = [300, 2_000, 6_000, 6_000, 25_000];
 
-type Seen = DataRules['seen'] & CarelessUser['seen'];
+type Seen = Judge['seen'] & DataRules['seen'] & CarelessUser['seen'];
 
 /** The careless user makes random moves while leaders, nodes and disks fail, and corrects them. */
 export async function runData(
@@ -31,7 +32,7 @@ export async function runData(
       await stage.start();
       await user.begin();
       await user.live(Array.from({ length: MOVES_PER_SEED }, () => user.pick(moves)));
-      seen = { ...stage.rules.seen, ...user.seen };
+      seen = { ...stage.judge.seen, ...stage.rules.seen, ...user.seen };
     } finally {
       stage.note('# the end');
       await stage.world.stop();

@@ -11,6 +11,7 @@ import { createClient, type RpcChannel } from '../../../src/rpc/index.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
 import { SimDisk, type SimClock } from '../../../src/sim/index.js';
 import type { Running } from '../careless/stage.js';
+import type { Judge } from '../judge/judge.js';
 import { runDocker } from './docker.js';
 
 // swarmctl loads this on demand, and virtual time would not wait for that.
@@ -30,6 +31,8 @@ export interface ShellWorld {
 /** The real swarmctl and the real Engine API, which reach whoever leads. */
 export class Shell {
   readonly api: Pick<Router, 'handle'>;
+  /** Hears the warnings of all commands. */
+  judge: Judge | undefined;
   #leader: RpcChannel | undefined;
 
   readonly #channel: RpcChannel = {
@@ -63,13 +66,23 @@ export class Shell {
     const interruption = new AbortController();
     terminal.write = (data) => terminal.writeError(data);
     Object.assign(terminal, { files: this.files });
+    terminal.lossShown = (loss) => {
+      terminal.losses.push(loss);
+      this.judge?.hear(loss);
+    };
     let isOver = false;
     const surroundings = { ...this.#surroundings(terminal, interruption.signal), ...changes };
-    const code = runSwarmctl(args, surroundings).finally(() => (isOver = true));
+    const code = runSwarmctl(args, surroundings)
+      .then((exitCode) => {
+        this.judge?.commandEnded(terminal.losses, exitCode === 0);
+        return exitCode;
+      })
+      .finally(() => (isOver = true));
     return {
       get text() {
         return terminal.err;
       },
+      losses: terminal.losses,
       get isOver() {
         return isOver;
       },

@@ -11,6 +11,8 @@ import { MISTYPED_IMAGE, serviceNameOf, volumesOf, type Project } from '../carel
 import type { Answer, Outcome, Running, Stage } from '../careless/stage.js';
 import type { Note } from '../harness/seed-run.test-helper.js';
 import { ServiceWorld } from '../harness/service-world.js';
+import { copiesOn } from '../judge/copies.js';
+import { Judge } from '../judge/judge.js';
 import { request, runDocker, simulatedTools } from './docker.js';
 import { passUntil } from './pass-until.js';
 import { DataRules, NODES } from './rules.js';
@@ -25,6 +27,7 @@ const STOP_MS = [0, 500, 3_000];
 export class SimStage implements Stage {
   readonly nodes = NODES;
   readonly world: ServiceWorld;
+  readonly judge: Judge;
   readonly rules: DataRules;
   /** The Compose files, by path. */
   readonly #files = new Map<string, object>();
@@ -38,8 +41,11 @@ export class SimStage implements Stage {
   ) {
     this.world = new ServiceWorld(print === undefined ? [] : [{ event: (event) => this.#trace?.event(event) }]);
     this.#trace = print && new DialogueTrace(this.world.clock);
-    this.rules = new DataRules(this.world);
+    const copies = () => NODES.flatMap((node) => copiesOn(node, this.executorOf(node)));
+    this.judge = new Judge({ copies, served: () => this.rules.served() }, ({ rule }) => this.note(`# breach: ${rule}`));
+    this.rules = new DataRules(this.world, this.judge);
     this.#shell = new Shell(this.world, random, simulatedTools(this.#files, NODES[0]));
+    this.#shell.judge = this.judge;
     this.world.script = (task) => this.#script(task);
   }
 
@@ -67,12 +73,6 @@ export class SimStage implements Stage {
   }
 
   swarmctl(args: readonly string[]): Running {
-    if (args[0] === 'data' && args[1] === 'move') {
-      const named = args.filter((arg) => /^(pg|wal|kv)/.test(arg));
-      const together = named.flatMap((volume) => ['pg', 'wal'].map((kind) => volume.replace(/^(pg|wal)/, kind)));
-      this.rules.asksForMove(together, args[args.indexOf('--to') + 1] ?? '', args.includes('--replace') ? named : []);
-    }
-    if (args.includes('--move-data')) this.rules.asksForDrain(args[2] ?? '');
     if (args[0] === 'task' && args[1] === 'remove') {
       const named = this.world.store
         .view((tx) => tx.find('task', by.all()))
@@ -101,6 +101,7 @@ export class SimStage implements Stage {
   async pass(ms: number): Promise<void> {
     await this.world.pass(ms);
     if (this.#broken !== undefined) throw this.#broken;
+    this.judge.check();
   }
 
   until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void> {
@@ -149,14 +150,9 @@ export class SimStage implements Stage {
     await this.until(`the tasks of ${volume} to stop`, () => users().every(([, { isRunning }]) => !isRunning()));
     await this.pass(5_000);
     for (const [name] of users()) executor.lose(name);
+    this.rules.removes(node, volume);
     localVolumes.volumes.delete(volume);
     if (isMadeAnew) await this.world.wait(localVolumes.create(volume, {}, NEVER));
-    this.rules.removed(node, volume);
-  }
-
-  givesUp(volume: string, node?: string): void {
-    if (node === undefined) this.rules.forgotten(volume);
-    else this.rules.assigned(volume, node);
   }
 
   deleted(volume: string): void {
@@ -188,12 +184,14 @@ export class SimStage implements Stage {
     );
   }
 
-  async judge(project: Project): Promise<void> {
+  async checkRows(project: Project): Promise<void> {
     const servers = this.rules.servers();
     await this.pass(6_000);
     assert(await this.isAtRest(project), 'all ran after the last correction, but not for long');
     assert.deepEqual(this.rules.servers(), servers, 'the server was replaced after all had come to rest');
     this.rules.atRest();
+    this.judge.endRound();
+    this.judge.check();
   }
 
   #writeDuring(move: Running): void {
@@ -205,7 +203,7 @@ export class SimStage implements Stage {
     const container = containerOfSpec(task.spec);
     const [program] = container?.args ?? [];
     const fails = program === 'false' || container?.mounts.some(({ readonly }) => readonly) === true;
-    const judge = this.rules.judgeOf(task);
+    const starts = this.rules.judgeOf(task);
     return {
       startMs: 500,
       shutdownMs: STOP_MS[randomInt(this.random, STOP_MS.length)] ?? 0,
@@ -215,7 +213,7 @@ export class SimStage implements Stage {
       unhealthy: container?.healthcheck?.test.includes('false') === true,
       onStart: () => {
         try {
-          judge();
+          starts();
         } catch (error) {
           this.#broken ??= error as Error;
         }

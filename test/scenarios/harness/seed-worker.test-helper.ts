@@ -17,6 +17,7 @@ interface Result {
   /** The broken rule, if any. */
   readonly fault?: string;
   readonly trace?: string;
+  readonly met?: readonly string[];
   /** Whether this process ends now, and takes no more seeds. */
   readonly isLast: boolean;
 }
@@ -43,8 +44,8 @@ async function resultOf(simulator: string, seed: number): Promise<Omit<Result, '
   try {
     const simulate = SIMULATORS[simulator];
     if (simulate === undefined) throw new Error(`there is no simulator ${simulator}`);
-    const { trace } = await simulate({ seed, ...(isTraced ? { tailLines: Number.POSITIVE_INFINITY } : {}) });
-    return isTraced ? { trace: trace.join('\n') } : {};
+    const { trace, met = [] } = await simulate({ seed, ...(isTraced ? { tailLines: Number.POSITIVE_INFINITY } : {}) });
+    return isTraced ? { met, trace: trace.join('\n') } : { met };
   } catch (error) {
     return failure(error);
   }

@@ -5,6 +5,7 @@ import { runRandomNetwork } from '../../../src/raft/random-network.test-helper.j
 import type { Program } from '../../../src/sim/machine.js';
 import { runAutomation } from '../tasks/automation.js';
 import { runBugs } from '../bugs/scenario.js';
+import { runCopies } from '../copies/scenario.js';
 import { runCrowd, SMALL_CROWD } from '../tasks/crowd.js';
 import { runData } from '../data/scenario.js';
 import { runDeployments } from '../deployments/scenario.js';
@@ -27,7 +28,11 @@ const VERBOSE = process.env['SIM_VERBOSE'] === undefined ? {} : { verbose: proce
 let earlier: Program | undefined;
 
 /** Runs a seed. Rejects if a rule is broken, with the trace in the message and the broken rule as the cause. */
-export type Simulator = (options: SeedOptions) => Promise<{ readonly trace: readonly string[] }>;
+export type Simulator = (options: SeedOptions) => Promise<{
+  readonly trace: readonly string[];
+  /** The pairs of actions that the seed has met. */
+  readonly met?: readonly string[];
+}>;
 
 /** The simulators of `npm run sim`, by name. */
 export const SIMULATORS: Readonly<Record<string, Simulator>> = {
@@ -43,6 +48,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   deployments: runDeployments,
   data: runData,
   takeovers: runTakeovers,
+  copies: runCopies,
   bugs: runBugs,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),

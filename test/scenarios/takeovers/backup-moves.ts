@@ -1,6 +1,5 @@
 import { usesIn } from '../careless/tables.js';
 import { PROJECT } from './project.js';
-import { targetOf } from './stage.js';
 import type { ComposeMove, ComposeUser } from './user.js';
 
 /** Lines of `data restore`. */
@@ -21,19 +20,16 @@ export const BACKUP_MOVES: readonly ComposeMove[] = [
     return `${volume} --snapshot ${user.pick(user.stage.repository.ids) ?? 'a0'}`;
   }),
   afterBackup('is disturbed in a restore', 'data restore', (user, volume) => {
-    user.stage.judge.restores(targetOf(volume));
     // The leader continues a restore whose command has ended, and its switch stops the tasks.
     user.correctLater(`restore of ${volume}`, () => user.stage.pass(RESTORE_MS));
     return user.disturb(user.start(`data restore ${volume}`), MOMENTS);
   }),
   afterBackup('undoes a restore', 'data restore --undo', async (user, volume) => {
-    user.stage.judge.restores(targetOf(volume));
     await user.run(`data restore ${volume}`);
     await user.linger();
     await user.run(`data restore ${volume} --undo`);
   }),
   afterBackup('cancels a restore', 'data restore --detach --cancel', async (user, volume) => {
-    user.stage.judge.restores(targetOf(volume));
     await user.run(`data restore ${volume} --detach`);
     await user.linger();
     await user.run(`data restore ${volume} --cancel`);
@@ -55,10 +51,7 @@ export const BACKUP_MOVES: readonly ComposeMove[] = [
 ];
 
 function restore(name: string, flags: string, args: (user: ComposeUser, volume: string) => string): ComposeMove {
-  return afterBackup(name, `data restore ${flags}`, (user, volume) => {
-    user.stage.judge.restores(targetOf(volume));
-    return user.run(`data restore ${args(user, volume)}`);
-  });
+  return afterBackup(name, `data restore ${flags}`, (user, volume) => user.run(`data restore ${args(user, volume)}`));
 }
 
 /** @param uses the command and the flags that follow the backup. */

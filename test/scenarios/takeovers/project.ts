@@ -27,7 +27,8 @@ type Service = SimService & Readonly<Record<string, unknown>>;
 /** A Compose file in its long form. Its bind mounts are relative to its folder. */
 export interface ComposeFile {
   readonly services: Readonly<Record<string, Service>>;
-  readonly volumes: Readonly<Record<string, { readonly name?: string }>>;
+  readonly volumes: Readonly<Record<string, { readonly name?: string; readonly labels?: object }>>;
+  readonly 'x-swarmkit-folders'?: object;
 }
 
 /** A folder with a Compose file. */

@@ -1,7 +1,6 @@
 import { containerOfSpec, type Task } from '../../../src/api/index.js';
 import { cutAt } from '../../../src/base/index.js';
 import type { SimScript } from '../../../src/sim/index.js';
-import type { DataJudge } from './judge.js';
 import { mountsOf, type ComposeSwarm } from './swarm.js';
 
 const RUN_MS = 500;
@@ -10,6 +9,7 @@ const FILL_MS = 3_000;
 interface Snapshot {
   /** As restic lists it. */
   readonly listed: { readonly id: string } & Readonly<Record<string, unknown>>;
+  readonly volume: string;
   readonly files: readonly string[];
 }
 
@@ -17,15 +17,15 @@ interface Snapshot {
 export class Repository {
   readonly #snapshots: Snapshot[] = [];
 
-  /** @param targetOf where production mounts a volume. */
-  constructor(
-    private readonly swarm: ComposeSwarm,
-    private readonly judge: Pick<DataJudge, 'backsUp'>,
-    private readonly targetOf: (volume: string) => string,
-  ) {}
+  constructor(private readonly swarm: ComposeSwarm) {}
 
   get ids(): readonly string[] {
     return this.#snapshots.map(({ listed }) => listed.id);
+  }
+
+  /** The volume of each snapshot, from the oldest. */
+  get volumes(): readonly string[] {
+    return this.#snapshots.map(({ volume }) => volume);
   }
 
   /** Undefined for the task of an application. */
@@ -51,8 +51,7 @@ export class Repository {
       paths: [target],
       tags: ['complete', `volume:${source}`],
     };
-    this.#snapshots.push({ listed, files });
-    this.judge.backsUp(this.targetOf(source), files);
+    this.#snapshots.push({ listed, volume: source, files });
   }
 
   #filesOf(task: Task): string[] {

@@ -12,6 +12,6 @@ it(`a careless user goes from Compose to a stack and back, and loses nothing (${
     const { seen = {} } = await runTakeovers({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) });
     for (const [what, count] of Object.entries(seen)) if (count !== 0) happened.add(what);
   }
-  const wanted = REPLAYED === undefined ? ['takeovers', 'failedTakeovers', 'waysBack', 'setAside'] : ['rows'];
+  const wanted = REPLAYED === undefined ? ['takeovers', 'failedTakeovers', 'waysBack', 'warnings'] : ['rows'];
   expect([...happened]).toEqual(expect.arrayContaining(wanted));
 });

@@ -2,18 +2,20 @@ import { randomInt } from '../../../src/base/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
 import { faultsOf } from '../data/faults.js';
 import { runSeed, type SeedOptions } from '../harness/seed-run.test-helper.js';
+import type { Judge } from '../judge/judge.js';
+import { ProjectApplication } from './application.js';
 import { BACKUP_MOVES } from './backup-moves.js';
-import type { DataJudge } from './judge.js';
 import { LAPTOP_DIRECTORY, PROJECT, SERVER_DIRECTORY } from './project.js';
 import { STACK_MOVES } from './stack-moves.js';
-import { TakeoverStage } from './stage.js';
+import { WritingStage } from './stage.js';
+import { NODES } from './swarm.js';
 import { TAKEOVER_MOVES } from './takeover-moves.js';
 import { ComposeUser, type ComposeMove, type Setup } from './user.js';
 
 const MOVES_PER_SEED = 6;
 const LINGER_MS = [300, 2_000, 6_000];
 
-type Seen = DataJudge['seen'] & ComposeUser['seen'];
+type Seen = Judge['seen'] & ComposeUser['seen'];
 
 /** A user takes a live Compose project over, works with the stack and goes back, while nodes and disks fail. */
 export async function runTakeovers(
@@ -25,16 +27,23 @@ export async function runTakeovers(
     const pick = <T>(choices: readonly T[]): T => choices[randomInt(random, choices.length)] as T;
     const home = pick(['m1', 'w2', 'w2']);
     const setup: Setup = {
+      home,
       stack: pick([PROJECT, 'shop0']),
       directory: home === 'm1' ? pick([SERVER_DIRECTORY, LAPTOP_DIRECTORY]) : LAPTOP_DIRECTORY,
       neighbour: pick(['w3', undefined, undefined]),
     };
-    const stage = new TakeoverStage(options.seed, home, random.fork(), note);
+    const stage = new WritingStage(
+      options.seed,
+      NODES,
+      ({ judge }) => new ProjectApplication(judge, home),
+      random.fork(),
+      note,
+    );
     const faults = [...faultsOf(stage), RESTART];
     const habits = { lingerMs: LINGER_MS, troubles: faults, note: note && ((line: string) => stage.note(line)) };
     const user = new ComposeUser(stage, setup, random, habits);
     try {
-      note?.(`# ${JSON.stringify({ home, ...setup })}`);
+      note?.(`# ${JSON.stringify(setup)}`);
       await stage.start();
       stage.swarm.shell.files.set('/restic.env', 'RESTIC_PASSWORD=a');
       await user.succeed('secret create keys --file /restic.env');
@@ -52,5 +61,5 @@ export async function runTakeovers(
 const RESTART: ComposeMove = {
   name: "loses the swarmd of the project's node",
   covers: [],
-  make: ({ stage }) => stage.restartSwarmd(stage.home),
+  make: ({ stage, setup }) => stage.restartSwarmd(setup.home),
 };

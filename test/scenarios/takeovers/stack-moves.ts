@@ -51,7 +51,7 @@ export const STACK_MOVES: readonly ComposeMove[] = [
     covers: usesIn('node drain --move-data --to'),
     side: 'stack',
     make(user) {
-      const node = user.pick([user.stage.home, ...user.stage.nodes]);
+      const node = user.pick([user.setup.home, ...user.stage.nodes]);
       const target = user.pick(user.stage.nodes.filter((other) => other !== node));
       user.correctLater(`node ${node}`, () => user.insist(() => user.run(`node activate ${node}`)));
       return user.run(`node drain ${node} --move-data --to ${target} --timeout 1m`);
@@ -125,10 +125,7 @@ function prune(name: string, uses: string, args: (user: ComposeUser) => string):
   return {
     name,
     covers: usesIn(uses),
-    async make(user) {
-      user.stage.judge.deletesOldCopies();
-      await user.run(`data prune ${args(user)}`);
-    },
+    make: (user) => user.run(`data prune ${args(user)}`),
   };
 }
 
@@ -139,12 +136,7 @@ async function startFromHabit(user: ComposeUser): Promise<void> {
 
 /** Compose's containers may have outdated copies by now, and the stack must not continue on those. */
 async function takeOverAgain(user: ComposeUser): Promise<void> {
-  const { stage } = user;
-  const running = user.start(`${user.deployment()} ${user.adoptFlag}`);
-  await stage.until('the plan', () => running.isOver || /^stopping/m.test(running.text), 100);
-  for (const [, target = ''] of running.text.matchAll(/Compose's (\S+), and leaves the files/g))
-    stage.judge.leaves(target);
-  await user.end(running);
+  await user.run(`${user.deployment()} ${user.adoptFlag}`);
   await user.repair();
   await user.run(`stack follow ${user.stack} --timeout 15m`);
 }
@@ -152,7 +144,7 @@ async function takeOverAgain(user: ComposeUser): Promise<void> {
 function moveLine(user: ComposeUser): string {
   const volumes = user.pick([['pg'], ['uploads'], ['pg', 'uploads']]).map((key) => `${PROJECT}_${key}`);
   // The data are usually on the project's node.
-  const { nodes, home } = user.stage;
+  const [{ nodes }, { home }] = [user.stage, user.setup];
   const node = user.pick([...nodes, ...nodes.filter((one) => one !== home)]);
   return `data move ${volumes.join(' ')} --to ${node} ${user.pick(['', '--replace'])}`;
 }
@@ -179,11 +171,9 @@ async function withoutCompose(user: ComposeUser, line: string): Promise<Outcome>
 }
 
 async function beginAnew(user: ComposeUser): Promise<void> {
-  const { stage, stack } = user;
   await user.repair();
-  await user.insist(() => withoutCompose(user, `stack rm ${stack} --volumes --timeout 2m`));
+  await user.insist(() => withoutCompose(user, `stack rm ${user.stack} --volumes --timeout 2m`));
   await user.composeDown();
-  stage.judge.deletedStack();
   await user.returnToCompose();
 }
 

@@ -1,16 +1,17 @@
-import { containerOfSpec, stackOf, type Task } from '../../../src/api/index.js';
+import { stackOf, type Task } from '../../../src/api/index.js';
 import { randomInt, type Random } from '../../../src/base/index.js';
 import type { ComposeContainer, ComposeScript } from '../../../src/sim/compose.js';
 import type { SimExecutor, SimScript } from '../../../src/sim/index.js';
 import { DialogueTrace } from '../../dialogues/trace.test-helper.js';
-import { DATA_PATH } from '../careless/project.js';
 import type { Running, ShellStage } from '../careless/stage.js';
 import type { FaultyStage } from '../data/faults.js';
 import { passUntil } from '../data/pass-until.js';
 import type { Note } from '../harness/seed-run.test-helper.js';
-import { DataJudge, type Writer } from './judge.js';
+import { copiesOn } from '../judge/copies.js';
+import { Judge } from '../judge/judge.js';
 import { Repository } from './repository.js';
-import { ComposeSwarm, mountsOf, NODES } from './swarm.js';
+import { ComposeSwarm, NODES } from './swarm.js';
+import { Writers, type Application, type Surroundings, type Writer } from './writers.js';
 
 const [MANAGER] = NODES;
 
@@ -22,15 +23,12 @@ const STOP_MS = [0, 500, 3_000];
 /** The time that a node needs to be back in the swarm. */
 const BOOT_MS = 3_000;
 
-export function isPreview(stack: string): boolean {
-  return /^pr\d/.test(stack);
-}
-
 /** A swarm whose containers write all the time, with the judge of their rows. */
-export class TakeoverStage implements ShellStage, FaultyStage {
-  readonly nodes = NODES;
+export class WritingStage<App extends Application> implements ShellStage, FaultyStage {
   readonly swarm: ComposeSwarm;
-  readonly judge: DataJudge;
+  readonly judge: Judge;
+  readonly writers: Writers;
+  readonly application: App;
   readonly repository: Repository;
   /** The tasks of applications that have started, by id. */
   readonly #tasks = new Map<string, Task>();
@@ -39,22 +37,26 @@ export class TakeoverStage implements ShellStage, FaultyStage {
   #broken: Error | undefined;
   #runs = 0;
 
-  /** @param home the node of the user's project. Projects on other nodes are neighbours. */
   constructor(
     seed: number,
-    readonly home: string,
+    readonly nodes: readonly string[],
+    newApplication: (stage: Surroundings) => App,
     private readonly random: Random,
     private readonly print: Note | undefined,
   ) {
     this.swarm = new ComposeSwarm(seed, ({ clock }) => (print ? [(this.#trace = new DialogueTrace(clock))] : []));
-    this.judge = new DataJudge(this.swarm);
-    this.repository = new Repository(this.swarm, this.judge, targetOf);
+    const copies = () => nodes.flatMap((node) => copiesOn(node, this.executorOf(node)));
+    this.judge = new Judge({ copies, served: () => this.writers.served }, ({ rule }) => this.note(`# breach: ${rule}`));
+    this.writers = new Writers(this.swarm, this.judge, () => this.application);
+    this.application = newApplication(this);
+    this.repository = new Repository(this.swarm);
     this.swarm.script = (task) => this.repository.scriptOf(task) ?? this.#taskScript(task);
   }
 
   async start(): Promise<void> {
-    await this.swarm.start();
-    for (const node of NODES) Object.assign(this.swarm.compose(node).script, this.#composeScript(node));
+    await this.swarm.start(this.nodes);
+    this.swarm.shell.judge = this.judge;
+    for (const node of this.nodes) Object.assign(this.swarm.compose(node).script, this.#composeScript(node));
     // Moves from and to such a node stop the tasks for the whole copy.
     this.executorOf(NODES[2]).localVolumes.canCopyLive = randomInt(this.random, 3) > 0;
     this.#keepWriting();
@@ -68,7 +70,7 @@ export class TakeoverStage implements ShellStage, FaultyStage {
   note(line: string): void {
     if (this.print === undefined) return;
     const named = (text: string): string =>
-      NODES.reduce((done, node) => done.replaceAll(this.swarm.machine(node).nodeId || node, node), text);
+      this.nodes.reduce((done, node) => done.replaceAll(this.swarm.machine(node).nodeId || node, node), text);
     for (const one of [...(this.#trace?.take() ?? []), line]) this.print(named(one));
   }
 
@@ -81,6 +83,7 @@ export class TakeoverStage implements ShellStage, FaultyStage {
   async pass(ms: number): Promise<void> {
     await this.swarm.cluster.step(ms);
     if (this.#broken !== undefined) throw this.#broken;
+    this.judge.check();
   }
 
   until(what: string, holds: () => Promise<boolean> | boolean, periodMs?: number): Promise<void> {
@@ -97,7 +100,8 @@ export class TakeoverStage implements ShellStage, FaultyStage {
 
   /** The services of which a task runs, without those of backups. */
   runningServices(stack: string): readonly string[] {
-    return NODES.flatMap((node) => this.executorOf(node).running())
+    return this.nodes
+      .flatMap((node) => this.executorOf(node).running())
       .flatMap((id) => this.#tasks.get(id)?.serviceAnnotations ?? [])
       .flatMap((annotations) => (stackOf({ annotations }) === stack ? annotations.name : []))
       .sort();
@@ -132,26 +136,28 @@ export class TakeoverStage implements ShellStage, FaultyStage {
   }
 
   #keepWriting(): void {
-    this.#judged(() => this.judge.writeAll());
+    this.#judged(() => this.writers.writeAll());
     this.swarm.cluster.clock.setTimer(ROW_PERIOD_MS, () => this.#keepWriting());
   }
 
   #taskScript(task: Task): SimScript {
     const node = this.swarm.nodeOf(task);
-    const writer: Writer = {
-      name: `${task.serviceAnnotations?.name}#${++this.#runs}`,
-      owner: isPreview(stackOf({ annotations: task.serviceAnnotations }) ?? '') ? 'preview' : 'stack',
-      node,
-      mounts: mountsOf(task),
-      isRunning: () => this.executorOf(node).container(task.id)?.state === 'running',
+    const { id, slot, serviceAnnotations: annotations } = task;
+    const stack = stackOf({ annotations }) ?? '';
+    const name = `${annotations?.name}#${++this.#runs}`;
+    const onStart = (): void => {
+      const writer: Writer = {
+        name,
+        task: { id, stack, slot },
+        service: annotations?.name.slice(stack.length + 1) ?? '',
+        node,
+        mounts: this.swarm.mountsInContainer(task),
+        isRunning: () => this.executorOf(node).container(id)?.state === 'running',
+      };
+      this.#tasks.set(id, task);
+      this.#judged(() => this.writers.starts(writer, false));
     };
-    return {
-      shutdownMs: STOP_MS[randomInt(this.random, STOP_MS.length)] ?? 0,
-      onStart: () => {
-        this.#tasks.set(task.id, task);
-        if (containerOfSpec(task.spec)?.mounts.length) this.#judged(() => this.judge.starts(writer, false));
-      },
-    };
+    return { shutdownMs: STOP_MS[randomInt(this.random, STOP_MS.length)] ?? 0, onStart };
   }
 
   #composeScript(node: string): ComposeScript {
@@ -163,20 +169,21 @@ export class TakeoverStage implements ShellStage, FaultyStage {
         const { startedAt } = container;
         const writer: Writer = {
           name: `${container.name}#${++this.#runs}`,
-          owner: node === this.home ? 'project' : 'neighbour',
+          task: undefined,
+          service: container.service,
           node,
           mounts: container.mounts,
           isRunning: () => container.state === 'running' && container.startedAt === startedAt,
         };
         writers.set(container, writer);
         this.note(`${time()}s  ${writer.name} starts on ${node} (${by})`);
-        this.judge.writeOutside(container);
-        this.#judged(() => this.judge.starts(writer, by !== 'swarm'));
+        this.writers.writeOutside(container);
+        this.#judged(() => this.writers.starts(writer, by !== 'swarm'));
       },
       onStop: (container) => {
         const writer = writers.get(container);
         this.note(`${time()}s  ${writer?.name} stops on ${node}`);
-        if (writer?.isRunning() === true) this.#judged(() => this.judge.write(writer));
+        if (writer?.isRunning() === true) this.#judged(() => this.writers.write(writer));
       },
     };
   }
@@ -190,10 +197,4 @@ export class TakeoverStage implements ShellStage, FaultyStage {
       this.#broken ??= error as Error;
     }
   }
-}
-
-/** Where production mounts a volume. */
-export function targetOf(volume: string): string {
-  const key = /[a-z]+$/.exec(volume)?.[0];
-  return key === 'pg' ? DATA_PATH : `/${key}`;
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import { posix } from 'node:path';
 
-import { containerOfSpec, Mount_Type, type Task } from '../../../src/api/index.js';
+import { containerOfSpec, Mount_Type, NodeStatus_State, type Task } from '../../../src/api/index.js';
 import { SimCluster, type SimClusterOptions } from '../../../src/sim/cluster.js';
 import type { ComposeContainer, SimCompose, SimMount } from '../../../src/sim/compose.js';
 import type { SimScript } from '../../../src/sim/executor.js';
@@ -41,6 +41,8 @@ export class ComposeSwarm {
   script: (task: Task) => SimScript = () => ({});
   /** Whether a registry has every image. Otherwise plans warn of each. */
   hasRegistry = false;
+  /** Whether the nodes report the volumes of images. Set it before the start. */
+  reportsFiles = false;
   /** The user's folders on the manager, by directory. */
   readonly #checkouts = new Map<string, Checkout>();
   #shell: Shell | undefined;
@@ -53,11 +55,13 @@ export class ComposeSwarm {
     this.cluster = new SimCluster({ seed, watchers, openHistory, script: (task) => this.#script(task) });
   }
 
-  async start(): Promise<this> {
+  async start(nodes: readonly string[] = NODES): Promise<this> {
     const { cluster } = this;
-    for (const name of NODES) {
+    for (const name of nodes) {
       const machine = name === NODES[0] ? cluster.addManager() : cluster.addWorker();
       const compose = machine.executor.installCompose();
+      compose.hasRegistry = this.hasRegistry;
+      if (this.reportsFiles) machine.executor.reportFiles();
       compose.script = { crashes: (container) => this.isBroken(name, container.mounts) };
       await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
     }
@@ -84,6 +88,13 @@ export class ComposeSwarm {
     const machine = this.cluster.machines.get(node);
     assert(machine !== undefined, `there is no node ${node}`);
     return machine;
+  }
+
+  /** Whether the leader has noticed that the node is lost. */
+  isDown(node: string): boolean {
+    return (
+      this.cluster.view((tx) => tx.get('node', this.machine(node).nodeId))?.status?.state === NodeStatus_State.DOWN
+    );
   }
 
   compose(node: string): SimCompose {
@@ -140,6 +151,17 @@ export class ComposeSwarm {
   /** Whether the program finds a file in its mounts on which it crashes. */
   isBroken(node: string, mounts: readonly SimMount[]): boolean {
     return mounts.some(({ source }) => this.files(node, source)?.includes(BROKEN_CONF) === true);
+  }
+
+  /** The mounts of a task, and the volumes that the engine has created for its image. */
+  mountsInContainer(task: Task): readonly SimMount[] {
+    const { imageVolumes = {} } = this.machine(this.nodeOf(task)).executor.container(task.id) ?? {};
+    const created = Object.entries(imageVolumes).map(([target, source]) => ({
+      type: 'volume' as const,
+      source,
+      target,
+    }));
+    return [...mountsOf(task), ...created];
   }
 
   nodeOf(task: Task): string {

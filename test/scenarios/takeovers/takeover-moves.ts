@@ -19,9 +19,6 @@ const MOMENTS = [/./, /^stopping/m, /^stopping/m, /_db: 0\/1/, /_db: 1\/1/, /_we
 /** A stack that hangs is given up after this time. */
 const TIMEOUT = '--timeout 25s';
 
-/** So many simulated files have more than 1 GiB. */
-const LARGE_COUNT = 11;
-
 const ADOPT = usesIn('stack deploy --adopt --file');
 
 const MISTAKES: Readonly<Record<string, Variant>> = {
@@ -42,7 +39,7 @@ const MEDDLING: readonly ComposeMove[] = [
     return user.run(`${user.deployment()} ${hasBegun ? '--take-over' : user.adoptFlag}`);
   }),
   meddling('moves the database', (user) => {
-    const node = user.pick(user.stage.nodes.filter((one) => one !== user.stage.home));
+    const node = user.pick(user.stage.nodes.filter((one) => one !== user.setup.home));
     return user.run(`data move ${PROJECT}_pg --to ${node} --detach`);
   }),
 ];
@@ -95,19 +92,19 @@ function takeover(name: string, covers: readonly string[], run: (user: ComposeUs
     async make(user) {
       const { stage } = user;
       const settings = user.serverSettings();
-      const containers = () => stage.swarm.compose(stage.home).containersOf(PROJECT);
+      const containers = () => stage.swarm.compose(user.setup.home).containersOf(PROJECT);
       const before = containers();
       const isTakenOver = (): boolean => before.every((container) => !containers().includes(container));
       const { text } = await run(user);
       const saysRunning = text.includes('run again');
-      const isBroken = containers().some(({ mounts }) => stage.swarm.isBroken(stage.home, mounts));
+      const isBroken = containers().some(({ mounts }) => stage.swarm.isBroken(user.setup.home, mounts));
       assert(!saysRunning || !isBroken, "the command says that Compose's containers run again, but they crash");
       await user.repair();
       await user.run(`stack follow ${user.stack} --timeout 15m`);
       const isBack = (): boolean => user.composeRuns() && stage.runningServices(user.stack).length === 0;
       await stage.until('the stack or Compose to run after the takeover', () => isTakenOver() || isBack());
       user.side = isTakenOver() ? 'stack' : 'compose';
-      stage.judge.isComposeProduction = !isTakenOver();
+      stage.application.isComposeProduction = !isTakenOver();
       user.seen[isTakenOver() ? 'takeovers' : 'failedTakeovers']++;
       if (isTakenOver()) return;
       assert.deepEqual(user.serverSettings(), settings, "a failed takeover has changed the server's folder");
@@ -127,15 +124,14 @@ function disturbed(user: ComposeUser, mistake: Variant): Promise<Outcome> {
   return user.disturb(begin(user, mistake), MOMENTS, user.pick([user.habits.troubles, MEDDLING]));
 }
 
-/** The choice is only about the files that are large, and no reason to lose a log or those of another container. */
+/** The choice is only about the files that are large, and no reason to lose a small one or a log. */
 async function withLargeFiles(user: ComposeUser): Promise<Outcome> {
-  const { swarm, judge, home } = user.stage;
+  const { swarm, writers } = user.stage;
   await user.repair();
-  const container = swarm.container(home, 'web');
+  const container = swarm.container(user.setup.home, 'web');
   assert(container !== undefined, 'Compose is production, but has no container');
-  for (let count = 0; count < LARGE_COUNT; count++) judge.writeOutside(container);
+  writers.writeOutside(container, 'large');
   const choice = user.pick(['keep', 'discard']);
-  if (choice === 'discard') judge.discards({ files: container.files, log: [] });
   return user.end(begin(user, {}, `${TIMEOUT} --large-files ${choice}`));
 }
 
@@ -144,7 +140,7 @@ async function createWhileStuck(user: ComposeUser): Promise<Outcome> {
   const { stage, stack } = user;
   const command = begin(user, { tag: HANGING_TAG });
   await stage.until('the stack to start', () => command.isOver || command.text.includes('✔ db'));
-  await user.powerOff(stage.home, false);
+  await user.powerOff(user.setup.home, false);
   const outcome = await user.end(command);
   const name = `${stack}_hand`;
   const flags = `--name ${name} --image web:1 --replicas 0 --label com.docker.stack.namespace=${stack} --detach`;

@@ -3,8 +3,9 @@ import assert from 'node:assert';
 import { randomInt, type Random } from '../../../src/base/index.js';
 import { ShellUser, type Habits, type MoveOf } from '../careless/shell-user.js';
 import type { Outcome } from '../careless/stage.js';
+import type { ProjectApplication } from './application.js';
 import { checkoutOf, PROJECT, SERVER_DIRECTORY, type Variant } from './project.js';
-import type { TakeoverStage } from './stage.js';
+import type { WritingStage } from './stage.js';
 
 /** How often the user repeats a correction that fails, and the time between two attempts. */
 const ATTEMPTS_MAX = 4;
@@ -12,6 +13,8 @@ const RETRY_MS = 20_000;
 
 /** Containers that crash have done so by then. */
 const STEADY_MS = 3_000;
+
+type TakeoverStage = WritingStage<ProjectApplication>;
 
 /** What the user takes for production. */
 export type Side = 'compose' | 'stack';
@@ -25,6 +28,8 @@ export interface ComposeMove extends MoveOf<ComposeUser> {
 
 /** What stays the same for a seed. */
 export interface Setup {
+  /** The node of the project. */
+  readonly home: string;
   /** The project's name, or another. */
   readonly stack: string;
   /** The folder on the manager from which the user deploys. */
@@ -59,7 +64,7 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
 
   /** With the node, as a neighbour may have the same name. */
   get adoptFlag(): string {
-    return `--adopt=${PROJECT}@${this.stage.home}`;
+    return `--adopt=${PROJECT}@${this.setup.home}`;
   }
 
   async begin(): Promise<void> {
@@ -97,8 +102,8 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
     await stage.until('production to run after the last correction', () => this.#isAtRest());
     await stage.pass(STEADY_MS);
     assert(this.#isAtRest(), 'production ran after the last correction, but not for long');
-    stage.judge.checkNothingLost();
     stage.judge.endRound();
+    stage.judge.check();
   }
 
   /** Boots the nodes, and makes the corrections that are due. */
@@ -129,23 +134,23 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
   async returnToCompose(): Promise<void> {
     this.side = 'compose';
     this.#serverVariant = this.variant;
-    this.stage.judge.isComposeProduction = true;
+    this.stage.application.isComposeProduction = true;
     await this.composeUp();
   }
 
   composeUp(): Promise<void> {
-    const { swarm, home } = this.stage;
+    const [{ swarm }, { home }] = [this.stage, this.setup];
     return this.#compose(home, 'up', () => swarm.composeUp(home, checkoutOf(this.#serverVariant)));
   }
 
-  composeDown(node = this.stage.home): Promise<void> {
+  composeDown(node = this.setup.home): Promise<void> {
     if (this.stage.swarm.compose(node).containers.size === 0) return Promise.resolve();
     return this.#compose(node, 'down', () => this.stage.swarm.composeDown(node));
   }
 
   /** Whether both containers of the project run, and neither is about to crash. */
   composeRuns(): boolean {
-    const { swarm, home } = this.stage;
+    const [{ swarm }, { home }] = [this.stage, this.setup];
     const containers = swarm.compose(home).containersOf(PROJECT);
     const isWell = containers.every(({ state, mounts }) => state === 'running' && !swarm.isBroken(home, mounts));
     return containers.length === 2 && isWell;
@@ -153,7 +158,7 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
 
   /** The settings in the server's folder, without what its containers write there. */
   serverSettings(): readonly string[] {
-    const files = this.stage.swarm.files(this.stage.home, `${SERVER_DIRECTORY}/conf`) ?? [];
+    const files = this.stage.swarm.files(this.setup.home, `${SERVER_DIRECTORY}/conf`) ?? [];
     return files.filter((file) => file.endsWith('.conf'));
   }
 
@@ -169,6 +174,7 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
     await this.make(move);
     await this.stage.pass(0);
     this.stage.judge.checkNothingLost();
+    this.stage.judge.check();
   }
 
   /** What lies outside the volumes of the containers that Compose removes is lost by the user's own hand. */
@@ -179,7 +185,8 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
     const before = [...containers.values()];
     this.habits.note?.(`> docker compose ${verb} on ${node}`);
     await run();
-    for (const container of before) if (!containers.has(container.id)) stage.judge.discards(container);
+    for (const { id, name, files, log } of before)
+      if (!containers.has(id)) stage.judge.discards({ name, node, files: [...files, ...log] });
   }
 
   #isAtRest(): boolean {

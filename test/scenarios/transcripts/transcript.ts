@@ -70,7 +70,7 @@ export class Scene {
   #comment = '';
 
   constructor(readonly swarm: ComposeSwarm) {
-    const repository = new Repository(swarm, { backsUp: () => undefined }, (volume) => volume);
+    const repository = new Repository(swarm);
     swarm.script = (task) => ({ ...repository.scriptOf(task), ...this.script(task) });
   }
 

@@ -178,9 +178,7 @@ export class Site implements Stage {
     await engine.ok(words('container prune --force'));
     await engine.ok(words(`volume rm ${volume}`));
     if (isMadeAnew) await engine.ok(words(`volume create ${volume}`));
-  }
-
-  givesUp(volume: string): void {
+    // These rows are gone by the user's own hand.
     this.writer.acknowledged = this.writer.acknowledged.filter((row) => row.volume !== volume);
   }
 
@@ -201,7 +199,7 @@ export class Site implements Stage {
     return !/copying|moving|arriving|clean-up/.test(stdout);
   }
 
-  async judge(project: Project): Promise<void> {
+  async checkRows(project: Project): Promise<void> {
     assert.deepEqual(this.workers.flatMap(trespassersOn), [], 'a server was not alone, or had the files of production');
     await this.writer.writesAgain();
     const rows = this.writer.acknowledged.filter(({ volume }) => volume === volumesOf(project)[0]);

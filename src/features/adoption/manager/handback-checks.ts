@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 
-import { CopyStanding, DataLoss_Fate, type HandbackPlan } from '../../../api/index.js';
+import { CopyStanding, DataLoss_Fate, type DataCopy, type DataLoss, type HandbackPlan } from '../../../api/index.js';
 import { argv, commandLine, errorText, isSwarmError } from '../../../base/index.js';
 import { FULL_SEARCH } from '../../data/manager/copy-finder.js';
 import type { DataDeps } from '../../data/manager/deps.js';
@@ -16,7 +16,7 @@ import { unrecordedUses } from './handback-plan.js';
  * A handback moves volumes to the project's node, and delivers their files to where Compose expects them. That node may
  * have earlier files in those places. This function asks what they hold, and returns the plan with the answers. A copy
  * that another contains is listed as unchanged, and will be deleted. Any other is set aside, and is a loss. So are the
- * copies of volumes without a record, which stay on their nodes.
+ * copies of volumes without a record, which stay on their nodes, and the volumes that Compose will not find.
  */
 export async function withCopiesChecked(
   stack: string,
@@ -30,7 +30,13 @@ export async function withCopiesChecked(
   const targets = deliveries.flatMap(({ to }) => to.value ?? []);
   const otherVolumes = deliveries.flatMap(({ to }) => (to.case === 'otherVolume' ? to.value : []));
   const unrecorded = deps.store.view((tx) => unrecordedUses(tx, stack)).map(({ volume }) => volume);
-  const volumes = [...replaced, ...deliveries.map(({ volume }) => volume), ...otherVolumes, ...unrecorded];
+  const volumes = [
+    ...replaced,
+    ...deliveries.map(({ volume }) => volume),
+    ...otherVolumes,
+    ...unrecorded,
+    ...plan.unseenVolumes,
+  ];
   if (volumes.length === 0) return plan;
   const { copies } = await finder.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, signal);
   const inTheWay = copies.filter(
@@ -39,14 +45,27 @@ export async function withCopiesChecked(
   const elsewhere = copies.filter(
     (copy) => unrecorded.includes(copy.volume) && copy.standing === CopyStanding.CURRENT && copy.nodeId !== nodeId,
   );
+  const unseen = copies.filter(
+    ({ name, standing }) => plan.unseenVolumes.includes(name) && standing === CopyStanding.CURRENT,
+  );
   const losses = [
     ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside')),
-    ...elsewhere.map((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused')),
+    ...elsewhere.map((copy) => lossOfUnrecorded(copy, nodeId)),
+    ...unseen.map((copy) =>
+      lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'Compose starts without them unless you copy them'),
+    ),
   ];
   const isContained = (name: string): boolean =>
     inTheWay.some((copy) => copy.name === name && copy.standing === CopyStanding.CONTAINED);
   const moves = plan.moves.map((move) => ({ ...move, unchanged: move.replaced.filter(isContained) }));
   return { ...plan, moves, losses: losses.filter((loss) => loss !== undefined) };
+}
+
+/** If the swarm does not know the project's node, the user may start Compose on the node of this very copy. */
+function lossOfUnrecorded(copy: DataCopy, projectNodeId: string): DataLoss | undefined {
+  if (projectNodeId !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
+  const loss = lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused unless you start Compose on that node');
+  return loss && { ...loss, isUncertain: true };
 }
 
 /**

@@ -92,6 +92,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
       ...unrecordedVolumeWarnings(tx, data),
       ...(data.services.length === 0 ? placeholders.flatMap(ambiguousNameWarning) : []),
     ],
+    unseenVolumes: existing.flatMap(({ record }, at) => (typeof outcomes[at] === 'string' ? record.volume : [])),
     notes: notesOn(tx, data, deps),
     setsCopiesAside: true,
     composeFiles: data.adopted?.composeFiles ?? [],

@@ -15,6 +15,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { ArgumentError, readService, type Connection } from '../../connection.js';
+import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL, isVolumeName, localVolumeSources, mountsVolume } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
 import {
@@ -148,9 +149,14 @@ async function findVolume(connection: Connection, volume: string): Promise<Volum
     ({ spec }) => seriesInStack(spec?.annotations?.labels[NAMESPACE_LABEL] ?? '', volume) ?? [],
   );
   const [given] = users.flatMap((service) => mountOf(service, volume)?.volumeOptions ?? []);
+  // The leader takes a mount with this label for its own, and would remove it from the job.
+  const { [DATA_KEEP_LABEL]: _kept, ...labels } = given?.labels ?? {};
   return {
     // The subpath is cleared, so that the job sees the whole volume.
-    mount: create(MountSchema, { type: Mount_Type.VOLUME, ...(given && { volumeOptions: { ...given, subpath: '' } }) }),
+    mount: create(MountSchema, {
+      type: Mount_Type.VOLUME,
+      ...(given && { volumeOptions: { ...given, labels, subpath: '' } }),
+    }),
     series,
   };
 }

@@ -1,0 +1,121 @@
+// The user pastes what commands print, and each remedy must have its effect.
+import { DataLoss_Fate, type DataLoss, type Finding } from '../../../src/api/index.js';
+import { remediesIn, remediesOf } from '../careless/remedies.js';
+import type { Outcome } from '../careless/stage.js';
+import { placeOf } from '../judge/copies.js';
+import type { CopiesUser, Followed, Printed } from './user.js';
+
+const PLACEHOLDER = /\bNODE\b/g;
+
+interface Offer {
+  readonly line: string;
+  /** The user has chosen its node, or has run other commands since it was printed. So it may be refused. */
+  readonly mayFail: boolean;
+  /** The warning whose writes it keeps or returns to. */
+  readonly loss?: DataLoss;
+}
+
+/** Follows one of the remedies of a failed command. Undefined if it has none that applies. */
+export async function followRefusal(user: CopiesUser, { text }: Outcome): Promise<Followed | undefined> {
+  const refusal = text.slice(Math.max(0, text.lastIndexOf('swarmctl: ')));
+  const [removal, node = '', volume = ''] = /node (\w+): .* docker volume rm (\S+) there/.exec(refusal) ?? [];
+  if (removal !== undefined) {
+    user.removeVolume(node, volume);
+    await user.run(`data forget ${volume}`);
+    return { text: removal };
+  }
+  const flags = [...refusal.matchAll(/(?:\badd|, or)\s+(--large-files \w+|--[a-z-]+)/g)].map(([, flag = '']) => flag);
+  const settings = refusal.includes('x-swarmkit-folders') ? [...refusal.matchAll(/\b(name|from): ([\w./-]+)/g)] : [];
+  const choices: (() => Promise<Followed | undefined> | Followed)[] = [
+    ...flags.map((flag) => () => ({ text: flag, flag })),
+    ...settings.map(([setting, key = '', value = '']) => () => {
+      user.edits = { ...user.edits, folder: { [key]: value } };
+      return { text: setting };
+    }),
+    // The others wait for a node to come back.
+    ...offersIn(user, refusal, user.missing !== undefined).map((offer) => async () => {
+      return (await paste(user, offer)) ? { text: offer.line } : undefined;
+    }),
+  ];
+  if (choices.length === 0) return undefined;
+  user.seen.remedies++;
+  return user.pick(choices)();
+}
+
+/** Pastes one of the commands that these have printed. If there is none, it takes one of the doctor's. */
+export async function pasteAny(user: CopiesUser, printed: readonly Printed[]): Promise<void> {
+  const offers = printed.flatMap(({ code, text, losses }, at) => {
+    const mayFail = at < printed.length - 1 || user.missing !== undefined;
+    const typed = losses.flatMap((loss) => {
+      const isLeft = code === 0 && loss.fate !== DataLoss_Fate.DELETED;
+      return offersIn(user, loss.remedyCommand, mayFail || !isLeft).map((offer) => ({ ...offer, loss }));
+    });
+    return [...typed, ...offersIn(user, text, mayFail).filter(({ line }) => !typed.some((one) => one.line === line))];
+  });
+  // What was printed about the stack's tasks is over once Compose runs.
+  const valid = offers.filter(
+    ({ line }) => user.side === 'stack' || !/^data (assign|restore|move)|^service/.test(line),
+  );
+  if (valid.length === 0) return followDoctor(user);
+  user.seen.remedies++;
+  await paste(user, user.pick(valid));
+}
+
+export async function followDoctor(user: CopiesUser): Promise<void> {
+  const { text } = await user.stage.swarmctl(['cluster', 'doctor', '--json']).end();
+  const { findings } = JSON.parse(text.slice(0, text.lastIndexOf('\n}') + 2)) as { findings: readonly Finding[] };
+  for (const { code, what, action } of findings) user.habits.note?.(`${code}: ${what}; do: ${action}`);
+  const offers = findings.flatMap(({ steps }) =>
+    steps.flatMap((step) => {
+      const { command = [] } = step;
+      const filled = command.map((word) => word.replace(PLACEHOLDER, () => nodeFor(user)));
+      const mayFail = command.includes('NODE') || user.missing !== undefined;
+      return linesOf(remediesOf({ steps: [{ ...step, command: filled }] })).map((line) => ({ line, mayFail }));
+    }),
+  );
+  if (offers.length === 0) return;
+  user.seen.remedies++;
+  await paste(user, user.pick(offers));
+}
+
+function offersIn(user: CopiesUser, text: string, mayFail: boolean): readonly Offer[] {
+  const named = linesOf(remediesIn(text));
+  const filled = linesOf(remediesIn(text.replace(PLACEHOLDER, () => nodeFor(user))));
+  return [...new Set(filled)].map((line) => ({ line, mayFail: mayFail || !named.includes(line) }));
+}
+
+/** The way back to Compose is an action of its own, and further managers are not this simulator's subject. */
+function linesOf(remedies: ReturnType<typeof remediesIn>): readonly string[] {
+  const lines = remedies.flatMap((remedy) => (remedy.kind === 'swarmctl' ? remedy.args.join(' ') : []));
+  return lines.filter((line) => !/--to-compose|^node promote|^cluster /.test(line));
+}
+
+function nodeFor(user: CopiesUser): string {
+  return user.pick([user.rejoined, user.rejoined, undefined]) ?? user.pick(user.nodesUp);
+}
+
+/** Returns whether the command has succeeded. */
+async function paste(user: CopiesUser, { line, mayFail, loss }: Offer): Promise<boolean> {
+  const { judge } = user.stage;
+  const { code, text } = await user.run(line);
+  // A restore also waits for the other replicas, which may need remedies of their own.
+  if (code !== 0 && !mayFail && !text.includes('gave up waiting'))
+    judge.breaks('remedy', `"${line}" is printed, but fails: ${text}`);
+  if (code !== 0) return false;
+  await user.rest();
+  if (loss !== undefined && !mayFail) user.checkServed(loss.name, judge.filesOf(loss), line);
+  checkEffect(user, line, text);
+  return true;
+}
+
+function checkEffect(user: CopiesUser, line: string, output: string): void {
+  const { judge, writers, swarm } = user.stage;
+  const [, verb, names = '', node] = /^data (assign|move|prune) (.*?) --(?:node|to) (\S+)/.exec(line) ?? [];
+  if (node === undefined) return;
+  for (const name of names.split(' ')) {
+    const servers = writers.served.filter((server) => server.name === name);
+    const isElsewhere = user.side === 'stack' && user.isAtRest && servers.length === 1 && servers[0]?.node !== node;
+    const isInVain = verb === 'prune' ? swarm.files(node, name) !== undefined : isElsewhere;
+    if (isInVain) judge.breaks('remedy', `"${line}" has no effect on ${placeOf({ name, node })}: ${output}`);
+  }
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+
+import { runCopies } from './scenario.js';
+
+const REPLAYED = process.env['SIM_SEED'];
+/** One for each kind of shape. */
+const SEEDS = REPLAYED === undefined ? [0, 2, 4, 6, 8, 10, 13, 15] : [Number(REPLAYED)];
+
+it(`no shape loses a row without a warning (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
+  const happened = new Set<string>();
+  for (const seed of SEEDS) {
+    const { seen = {} } = await runCopies({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) });
+    for (const [what, count] of Object.entries(seen)) if (count !== 0) happened.add(what);
+  }
+  const wanted = REPLAYED === undefined ? ['warnings', 'stepsBack', 'deletions', 'remedies'] : ['rows'];
+  expect([...happened]).toEqual(expect.arrayContaining(wanted));
+});
