@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { Data } from '../../src/api/index.js';
-import { NEVER, orAborted, sleep } from '../../src/base/index.js';
-import { oldCopyLabels } from '../../src/features/data/model/index.js';
+import { HOUR_MS, NEVER, orAborted, sleep } from '../../src/base/index.js';
+import { asideName, oldCopyLabels } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -57,8 +57,14 @@ describe('data ls', () => {
     ]);
   });
 
-  it('keeps them out of its JSON and its names', async () => {
-    expect(JSON.parse(await dialogue.answer('data ls --json'))).toMatchObject([{ name: 'pg', hostname: 'w2' }]);
+  it('lists them with their volume in its JSON, and keeps them out of its names', async () => {
+    expect(JSON.parse(await dialogue.answer('data ls --json'))).toMatchObject([
+      {
+        name: 'pg',
+        hostname: 'w2',
+        copies: [{ standing: 'COPY_STANDING_CURRENT' }, { hostname: 'w1', standing: 'COPY_STANDING_CONTAINED' }],
+      },
+    ]);
     expect(await dialogue.answer('data ls -q')).toBe('pg\n');
   });
 
@@ -103,6 +109,55 @@ describe('data prune', () => {
     expect(namesOn('w1')).toEqual(['pg']);
     expect(await dialogue.answer(PRUNE_NAMED)).toContain(`although ${warning}`);
     expect(namesOn('w1')).toEqual([]);
+  });
+
+  it('warns of no loss with a copy that is contained in the current one', async () => {
+    expect(await dialogue.answer('data prune --yes')).not.toContain('warning');
+  });
+
+  it('spares files that were set aside for seven days, and then warns before it deletes them', async () => {
+    const nameAt = (hours: number) => asideName('web', dialogue.world.clock.nowMs() - hours * HOUR_MS);
+    const [young, old] = [nameAt(167), nameAt(169)];
+    for (const name of [young, old]) put('w2', name, oldCopyLabels('a log', ''));
+    const said = await dialogue.answer('data prune --node w2 --yes');
+    expect(said).toMatch(
+      new RegExp(`keep ${young} on w2 until .*warning: ${old} on w2 has a log.*deleted ${old}`, 's'),
+    );
+    expect(namesOn('w2')).toEqual(['pg', young]);
+  });
+
+  it('lists files that were set aside again when no service mounts them any more', async () => {
+    put('w2', ASIDE, oldCopyLabels('a log', ''));
+    await run(
+      `data assign ${ASIDE} --node w2 --yes`,
+      `service create --name reader --image a --volume ${ASIDE}:/old --label com.swarmkit.data=stay`,
+      'advance 5s',
+    );
+    expect(await dialogue.answer('data ls --old -q')).toBe('pg\n');
+    await run('service rm reader', 'advance 10s');
+    expect(await dialogue.answer('data prune --node w2 --yes')).toContain('a service has mounted it');
+    await run(`data prune ${ASIDE} --yes`);
+    expect([namesOn('w2'), await dialogue.answer('data ls -q')]).toEqual([['pg'], 'pg\n']);
+  });
+
+  it.each(['data ls', 'data prune --yes'])('makes the nodes do linear work for %s', async (command) => {
+    const volumes = volumesOn('w2');
+    const [list, measure] = [volumes.list.bind(volumes), volumes.measure.bind(volumes)];
+    let looks = 0;
+    volumes.list = async (...args) => {
+      const listed = await list(...args);
+      looks += 1 + listed.length;
+      return listed;
+    };
+    volumes.measure = (...args) => (looks++, measure(...args));
+    const looksWith = async (count: number): Promise<number> => {
+      for (let at = 0; at < count; at++) put('w2', `c${at}-${ASIDE}`, oldCopyLabels('a log', ''));
+      looks = 0;
+      await run(command);
+      return looks;
+    };
+    const few = await looksWith(10);
+    expect(await looksWith(50)).toBeLessThanOrEqual(5 * few);
   });
 
   it('keeps a copy that has become the last one since the user accepted another warning', async () => {
@@ -192,7 +247,27 @@ describe('data prune', () => {
   });
 });
 
+it('cancels a move when its timeout has passed, and says where the data are', async () => {
+  await run('nodes w3');
+  volumesOn('w3').disk = 'stuck';
+  await run('data move pg --to w3 --timeout 1s &');
+  expect(await dialogue.answer('advance 2s')).toContain('the move is cancelled; pg stays on w2');
+});
+
+it('says that a service cannot run on the node to which its volume is assigned', async () => {
+  await run('service update db --constraint-add node.hostname==w2 --detach', 'advance 10s');
+  expect(await dialogue.answer('data assign pg --node w1')).toContain('Tasks will wait, because service db cannot run');
+});
+
 describe('a move back', () => {
+  it("lists the host's folder that the volume was bound to", async () => {
+    const copy = volumesOn('w1').volumes.get('pg');
+    Object.assign(copy ?? {}, { device: '/srv/pg' });
+    await run('data move pg --to w1 --replace');
+    expect(await dialogue.answer('data ls --old')).toMatch(/\/srv\/pg +w1 .* before they moved into volume pg/);
+    expect(await dialogue.answer('data prune --yes')).toContain("keep /srv/pg on w1: it is the host's folder");
+  });
+
   const asides = () => [...volumesOn('w1').volumes].flatMap(([name, { files }]) => (name === 'pg' ? [] : [files]));
 
   it('deletes the copy that it has left, if that is unchanged', async () => {

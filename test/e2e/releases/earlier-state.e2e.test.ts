@@ -8,6 +8,7 @@ import { useLab, type Lab } from '../../support/lab/lab.js';
 import { MACHINES } from '../../support/installation/machines.js';
 import { importPostgres } from '../../support/images/postgres-image.js';
 import { dump, dumpInside } from '../../support/lab/rafttool.js';
+import { CopiesSwarm, releasesWithCopies } from '../../support/releases/stored-copies.js';
 import { historyIn } from '../../support/releases/stored-history.js';
 import { recordedReleases, withoutCorrections } from '../../support/releases/releases.js';
 import { differences, storedObjects, type StoredObjects } from '../../support/releases/stored-objects.js';
@@ -254,6 +255,60 @@ requires(STACKS)('the stacks of an earlier release', () => {
       });
     });
   }
+});
+
+/** By old copy: its standing and its cause. `makeCopies` says what each of them really holds. */
+const OLD_COPIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  // Its stamps have no fingerprints, so only what a restore has replaced can be proved.
+  '0.13.0': {
+    'attic_assigned on m1': 'UNKNOWN UNKNOWN',
+    'attic_changed on m1': 'UNKNOWN UNKNOWN',
+    'attic_folder.uploads on m1': 'UNKNOWN UNKNOWN',
+    'attic_lost on m1': 'UNKNOWN UNKNOWN',
+    'attic_lost on w3': 'OWN_WRITES RESTORE',
+    'attic_moved on m1': 'UNKNOWN UNKNOWN',
+    'attic_replaced on w2': 'UNKNOWN UNKNOWN',
+    'attic_restored.swarmkit-old on m1': 'OWN_WRITES RESTORE',
+  },
+  '0.14.0': {
+    'attic_assigned on m1': 'UNKNOWN UNKNOWN',
+    'attic_changed on m1': 'OWN_WRITES OTHER_WRITER',
+    'attic_folder.uploads on m1': 'CONTAINED MOVE',
+    'attic_lost on m1': 'UNKNOWN MOVE',
+    'attic_lost on w3': 'OWN_WRITES RESTORE',
+    'attic_moved on m1': 'CONTAINED MOVE',
+    'attic_replaced on w2': 'CONTAINED MOVE',
+    'attic_replaced.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
+    'attic_restored.swarmkit-old on m1': 'OWN_WRITES RESTORE',
+    'board-web-1.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
+    group_spread: 'OWN_WRITES UNKNOWN',
+  },
+};
+
+requires(STACKS)('the old copies of an earlier release', () => {
+  describe.each(releasesWithCopies())('%s', (release) => {
+    const lab = useLab();
+
+    it('get the standing that can be proved, and a prune deletes no other writes unannounced', {
+      timeout: 400_000,
+    }, async () => {
+      using swarm = await CopiesSwarm.start(lab);
+      await swarm.open(release);
+      await swarm.renewFingerprints('m1', ['attic_moved', 'attic_lost', 'attic_folder.uploads']);
+      await swarm.renewFingerprints('w2', ['attic_replaced']);
+      const expected = OLD_COPIES[release] ?? {};
+      await expect.poll(() => swarm.oldCopies(), { timeout: SLOW.timeoutMs }).toEqual(expected);
+
+      const pruned = await swarm.swarmctl('data prune --yes');
+      const deleted = [...pruned.matchAll(/^deleted (\S+ on \S+)/gm)].map(([, title = '']) => title);
+      // Once the recording is a week old, copies with writes of their own go too, after a warning.
+      const unannounced = deleted.filter((title) => !pruned.includes(`warning: ${title} has`));
+      const contained = Object.keys(expected).filter((title) => expected[title]?.startsWith('CONTAINED'));
+      expect(unannounced).toEqual(contained.filter((title) => !title.includes('folder')));
+      expect(await swarm.inVolume('m1', 'attic_changed', 'cat /data/own')).toBe('own');
+      expect(await swarm.inVolume('m1', 'attic_assigned', 'cat /data/first')).toBe('first');
+    });
+  });
 });
 
 function testBlog(lab: Lab, machine: () => StackHost): void {

@@ -210,6 +210,8 @@ it("gives the role deploy no foreign secret or name through the proxy's labels, 
   expect(await ci(`${create}.auth=blog_users --secret blog_users`)).toContain('is not granted');
   expect(await ci(`${create}.redirect=bank.test`)).toContain('--host-add bank.test');
   expect(await ci(`${create}.auth=users --secret shop_users`)).toBe('');
+  const reader = 'service create -d --name shop_reader --image a --label com.docker.stack.namespace=shop';
+  expect(await ci(`${reader} --volume shop_app.swarmkit-old-20270101-000000:/old`)).toContain('is not granted');
   expect(await ci('stack rm --volumes --yes shop')).toContain('nothing was removed');
   expect(await ci('data prune --yes')).toContain('nothing was deleted: data prune needs the role admin');
   expect(names()).toEqual(expect.arrayContaining(['shop_site', 'shop_web']));

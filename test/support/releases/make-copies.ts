@@ -58,13 +58,15 @@ const GROUP = {
  * | `board-web-1.swarmkit-old-TIME` | | set aside on m1 by a takeover, with `/srv/own` |
  *
  * The stack `group` also has a replicated group of three members, whose volumes have the file `first`.
+ * @param earlier the path of the swarmd of release 0.13.0, to record that. It has only the stack `attic`, and sets
+ * nothing aside in a move.
  */
-export async function makeCopies(lab: Lab, file: string): Promise<void> {
-  using swarm = await CopiesSwarm.start(lab);
+export async function makeCopies(lab: Lab, file: string, earlier?: string): Promise<void> {
+  using swarm = await CopiesSwarm.start(lab, { earlier });
   const { docker } = swarm.hosts.m1;
   await docker.ok(words(`swarm init --advertise-addr ${ADDRESSES.m1} --cert-expiry 131400h`), HEAVY);
   await deployAttic(swarm);
-  await takeOver(swarm);
+  if (earlier === undefined) await takeOver(swarm);
   const token = await docker.ok(words('swarm join-token --quiet worker'));
   for (const name of ['w2', 'w3'] as const) {
     const join = `swarm join --token ${token} --advertise-addr ${ADDRESSES[name]} ${ADDRESSES.m1}`;
@@ -73,7 +75,7 @@ export async function makeCopies(lab: Lab, file: string): Promise<void> {
   }
   await move(swarm);
   await restore(swarm);
-  await deployGroup(swarm);
+  if (earlier === undefined) await deployGroup(swarm);
   // Otherwise, the opened swarm would start the backups that it has missed.
   await swarm.swarmctl('cluster hold');
   writeFileSync(`${PROJECTS}/listed.txt`, await swarm.swarmctl('data ls'));

@@ -1,6 +1,9 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 
+import { NEVER } from '../../../src/base/index.js';
+import { fingerprintFiles } from '../../../src/executors/docker/volume-files.js';
 import { runCommand, words } from '../engines/docker-cli.js';
 import { importRestic, startResticServer, type ResticServer } from '../images/restic-image.js';
 import type { Lab } from '../lab/lab.js';
@@ -30,6 +33,13 @@ export function releasesWithCopies(): readonly string[] {
   return recordedReleases().filter((release) => existsSync(`${RELEASES}${release}/copies.tar.gz`));
 }
 
+interface StartOptions {
+  /** The path of an earlier release's swarmd, which then runs with its own swarmctl. */
+  readonly earlier?: string | undefined;
+  /** For a swarm that is neither stored nor opened, so that it can run beside one that is. */
+  readonly projects?: string;
+}
+
 /** A manager and two workers with real engines, whose state and volumes can be stored. The backups are not stored. */
 export class CopiesSwarm implements Disposable {
   private constructor(
@@ -37,13 +47,15 @@ export class CopiesSwarm implements Disposable {
     readonly hosts: Readonly<Record<HostName, Host>>,
     readonly repository: ResticServer,
     private readonly env: Readonly<Record<string, string>>,
+    private readonly client: string,
+    readonly projects: string,
   ) {}
 
-  static async start(lab: Lab): Promise<CopiesSwarm> {
+  static async start(lab: Lab, { earlier, projects = PROJECTS }: StartOptions = {}): Promise<CopiesSwarm> {
     const lan = await lab.network();
     await lan.addAddress(REPOSITORY_ADDRESS);
     const start = async (name: HostName): Promise<Host> => {
-      const host = await Host.start(lab, name, await lan.namespace(), `${REPOSITORY}/bin/swarmd`);
+      const host = await Host.start(lab, name, await lan.namespace(), earlier ?? `${REPOSITORY}/bin/swarmd`);
       addAddress(host);
       await host.docker.ok(['tag', 'busybox', STACKS_IMAGE]);
       return host;
@@ -62,19 +74,27 @@ export class CopiesSwarm implements Disposable {
       DOCKER_HOST: `unix://${hosts.m1.swarmd.socketPath}`,
       SWARM_SOCKET: hosts.m1.swarmd.controlSocket,
     };
-    rmSync(PROJECTS, { recursive: true, force: true });
-    mkdirSync(PROJECTS);
-    return new CopiesSwarm(lab, hosts, await startResticServer(REPOSITORY_ADDRESS, REPOSITORY_PORT), env);
+    rmSync(projects, { recursive: true, force: true });
+    mkdirSync(projects);
+    const client = earlier === undefined ? SWARMCTL : `${dirname(earlier)}/swarmctl`;
+    return new CopiesSwarm(
+      lab,
+      hosts,
+      await startResticServer(REPOSITORY_ADDRESS, REPOSITORY_PORT),
+      env,
+      client,
+      projects,
+    );
   }
 
   [Symbol.dispose](): void {
     this.repository[Symbol.dispose]();
-    rmSync(PROJECTS, { recursive: true, force: true });
+    rmSync(this.projects, { recursive: true, force: true });
   }
 
   /** Runs swarmctl in a project's folder, and returns all that it has printed. */
   swarmctl(args: string, project = '.'): Promise<string> {
-    return this.#run(SWARMCTL, args, project);
+    return this.#run(this.client, args, project);
   }
 
   compose(args: string, project: string): Promise<string> {
@@ -136,8 +156,34 @@ export class CopiesSwarm implements Disposable {
     for (const name of NAMES) await this.untilNode(name, 'ready');
   }
 
+  /** Makes the stamps of these unchanged copies fit the new change times of their files, if they have a fingerprint. */
+  async renewFingerprints(name: HostName, volumes: readonly string[]): Promise<void> {
+    for (const volume of volumes) {
+      type Inspected = { readonly Mountpoint: string; readonly Options: { readonly device?: string } | null };
+      const { Mountpoint, Options } = await this.hosts[name].dockerd.engine.json<Inspected>(
+        'GET',
+        `/volumes/${volume}`,
+      );
+      const path = `${dirname(Mountpoint)}/swarmkit-stamp.json`;
+      const stamp = JSON.parse(readFileSync(path, 'utf8')) as object;
+      const fingerprint = await fingerprintFiles(Options?.device ?? Mountpoint, NEVER);
+      if ('fingerprint' in stamp) writeFileSync(path, JSON.stringify({ ...stamp, fingerprint }));
+    }
+  }
+
+  /** The standing and the cause of each old copy, by its name without a time, and its node unless chance chose that. */
+  async oldCopies(): Promise<Record<string, string>> {
+    const copies = JSON.parse(await this.swarmctl('data ls --old --json')) as readonly Record<string, string>[];
+    return Object.fromEntries(
+      copies.map(({ name = '', hostname, standing, cause = 'UNKNOWN' }) => [
+        name === 'group_spread' ? name : `${name.replace(/(?<=swarmkit-old)-.*/, '')} on ${hostname}`,
+        `${standing} ${cause}`.replaceAll(/COPY_(STANDING|CAUSE)_/g, ''),
+      ]),
+    );
+  }
+
   async #run(program: string, args: string, project: string): Promise<string> {
-    const options = { cwd: `${PROJECTS}/${project}`, env: this.env, timeoutMs: COMMAND_MS };
+    const options = { cwd: `${this.projects}/${project}`, env: this.env, timeoutMs: COMMAND_MS };
     const { code, stdout, stderr } = await runCommand(program, words(args), options);
     if (code !== 0) throw new Error(`${args}: exit code ${code}\n${stdout}${stderr}`);
     return stdout + stderr;

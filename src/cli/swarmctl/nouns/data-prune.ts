@@ -37,7 +37,7 @@ export function addPruneCommand(noun: Noun): void {
   noun.command(
     {
       usage: 'prune [copies...]',
-      description: 'Delete old copies on any node: files that were set aside, and volumes that moves have left',
+      description: 'Delete old copies on any node; without names, spare those with writes of their own for seven days',
       options: [
         new Option('--node <node>', 'only those on this node'),
         new Option('-y, --yes', 'do not prompt for confirmation'),

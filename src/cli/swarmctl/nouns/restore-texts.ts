@@ -78,7 +78,7 @@ function withoutSnapshot(one: RestoredVolume): string {
 export function undoAdvice({ volumes, request }: Restore): Advice | undefined {
   if (request?.mode === RestoreMode.COPY || request?.mode === RestoreMode.TEST) return undefined;
   const kept = volumes.filter(({ place, hasFiles, isHomeLost }) =>
-    staysOnMachine(place) ? hasFiles && place?.incoming !== '' : place?.homeId && !isHomeLost,
+    staysOnMachine(place) ? hasFiles && place?.incoming !== '' : place?.homeId && !isHomeLost && !place.isHomeEmpty,
   );
   const command = commandLine(argv`swarmctl data restore ${kept.flatMap(({ place }) => place?.volume ?? [])} --undo`);
   return kept.length === 0
@@ -95,7 +95,7 @@ export function keptLines({ place, nodeName, homeName, isHomeLost, hasFiles }: R
       ? `what ${nodeName} had under the name ${volume} is`
       : `the earlier files of ${volume} are`;
   return [
-    ...(hasLeft
+    ...(hasLeft && place?.isHomeEmpty !== true
       ? [`the files of ${volume} on ${homeName} stay there${isHomeLost ? ', if that machine still has them' : ''}`]
       : []),
     ...(hasFiles && incoming !== '' ? [`${whose} kept in volume ${aside} on ${nodeName}`] : []),

@@ -17,14 +17,14 @@ export function backupMsOf({ snapshot }: RestoredVolume): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** Notes whether the volume's new node is its earlier one, which has joined again under a new id. */
-export function withRejoinedHome(restored: RestoredVolume, copies: readonly DataCopy[]): RestoredVolume {
+/** Notes whether the volume's node still has it, and whether that node has joined again as the new one. */
+export function withStateOfHome(restored: RestoredVolume, copies: readonly DataCopy[]): RestoredVolume {
   const place = placeOf(restored);
   const { volume, homeId, nodeId } = place;
   const current = currentCopies(volume, copies);
   const isHomeRejoined =
     homeId !== '' && current.some((copy) => copy.nodeId === nodeId) && current.every((copy) => copy.nodeId !== homeId);
-  return { ...restored, place: { ...place, isHomeRejoined } };
+  return { ...restored, place: { ...place, isHomeRejoined, isHomeEmpty: homeId !== '' && current.length === 0 } };
 }
 
 /** What a restore or its undoing takes away from the tasks, and what else it sets aside on the volumes' new nodes. */
@@ -74,9 +74,9 @@ function lossOfCurrent(mode: RestoreMode, restored: RestoredVolume, copy: DataCo
 
 /** Whether `--undo` will have something to return to. */
 function keepsEarlierFiles(restored: RestoredVolume): boolean {
-  const { homeId, nodeId, incoming, isHomeRejoined } = placeOf(restored);
+  const { homeId, nodeId, incoming, isHomeRejoined, isHomeEmpty } = placeOf(restored);
   const leavesHome = homeId !== '' && homeId !== nodeId && !isHomeRejoined;
-  return leavesHome || (restored.hasFiles && incoming !== '');
+  return leavesHome ? !isHomeEmpty : restored.hasFiles && incoming !== '';
 }
 
 function currentCopies(volume: string, copies: readonly DataCopy[]): readonly DataCopy[] {

@@ -30,7 +30,7 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
-import { lossesOfRestore, withRejoinedHome } from './restore-losses.js';
+import { lossesOfRestore, withStateOfHome } from './restore-losses.js';
 import {
   choosePatroniFiles,
   isRefilledByGroup,
@@ -94,7 +94,7 @@ export class RestorePlanner {
     const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
-    const changing = affected.map((restored) => withRejoinedHome(restored, copies));
+    const changing = switches ? affected.map((restored) => withStateOfHome(restored, copies)) : affected;
     this.#plan.notes.push(...this.#passwordWarnings(changing));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notes.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));

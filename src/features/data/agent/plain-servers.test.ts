@@ -40,9 +40,12 @@ const SERVER = { ...container('/srv/pg /dumps:/dumps'), name: 'db.1.t', service:
 /** The data of `/srv/pg` have moved, and those of `/srv/own` have not. */
 const VOLUMES = {
   list: async () =>
-    Object.entries({ '/srv/own': '', '/srv/pg': 'w2' }).map(([name, movedTo]) =>
-      create(NodeVolumeSchema, { name, movedTo }),
-    ),
+    [
+      { name: '/srv/own' },
+      { name: '/srv/pg', movedTo: 'w2' },
+      { name: 'back', directory: '/srv/back' },
+      { name: 'bound', directory: '/srv/bound', hasDriver: true },
+    ].map((volume) => create(NodeVolumeSchema, volume)),
 };
 
 function search(all: readonly NodeContainer[], tasks: readonly Task[] = []): PlainServerSearch {
@@ -90,6 +93,8 @@ SHARED.spec.labels['com.swarmkit.data.shared'] = 'true';
 it.each([
   ['a server', container('/srv/pg'), 'w2'],
   ['a server that mounts the parent directory', container('/srv:/x', '', '/x/pg'), 'w2'],
+  ['a server on a folder whose data have moved away and back', container('/srv/back'), 'volume back'],
+  ['a server on a folder that has never moved', container('/srv/bound'), undefined],
   ['a server on a current volume', container('/srv/own'), undefined],
   ['a server that only keeps its dumps there', container('/srv/own /srv/pg:/dumps'), undefined],
   ['a shell', container('/srv/pg', 'bash'), undefined],

@@ -17,9 +17,11 @@ import { lossesOfFellows } from '../model/fellow-volumes.js';
 import {
   byLastUse,
   checkOf,
+  copiesOf,
   dataRecord,
   departure,
   homeName,
+  isAt,
   lossOf,
   recordAfterScaling,
   tasksOfVolume,
@@ -33,13 +35,13 @@ import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkAssignment, checkNoStrayTask, nodeName } from './rules.js';
+import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn } from './rules.js';
 import { evict } from './users.js';
 
 /**
  * Implements `swarmctl data assign`: records that the volumes are on a node, and moves their tasks there. No files are
  * copied. Returns a sentence for each volume that says which files the tasks will get. A dry run also returns what they
- * leave behind.
+ * leave behind, and what keeps them off that node.
  */
 export async function assign(
   request: AssignDataRequest,
@@ -53,6 +55,8 @@ export async function assign(
   const consequences: string[] = [];
   for (const target of targets) consequences.push(await consequenceOf(target, deps));
   if (request.dryRun) {
+    const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
+    consequences.push(...obstacles.map((obstacle) => `Tasks will wait, because ${obstacle}.`));
     const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     return { consequences, losses: deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)) };
   }
@@ -172,7 +176,11 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
   const state = await target.settle(record);
   store.view((tx) => checkNoStrayTask(tx, target, state));
   if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${nothingCopied}`;
-  const isOutdated = Boolean((await target.stampIfAble())?.stamp?.movedTo);
-  const which = isOutdated || record?.earlierNodeIds.includes(nodeId) === true ? 'OLDER copy of' : 'volume';
+  const isMarked = Boolean((await target.stampIfAble())?.stamp?.movedTo);
+  const copy = store.view((tx) => copiesOf(tx, volume)).find((one) => isAt(one, { nodeId, name: volume }));
+  const { cause = CopyCause.UNKNOWN } = copy?.departure ?? {};
+  if (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE)
+    return `Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.${nothingCopied}`;
+  const which = isMarked || copy?.isOutdated === true ? 'OLDER copy of' : 'volume';
   return `Tasks will use the ${which} ${volume} that ${nodeName} has.${nothingCopied}`;
 }

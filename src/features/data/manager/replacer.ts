@@ -41,8 +41,8 @@ import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingChangedError, checkNoStrayTask, nodeName } from './rules.js';
-import { evict, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
+import { beingChangedError, checkNoStrayTask, nodeName, obstaclesOn } from './rules.js';
+import { evict, liveTasksOf } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
 const NO_ANSWER = {
@@ -114,13 +114,7 @@ export class Replacer {
 
   /** Why the services that would move with the volumes could not run on the node. */
   obstaclesOn(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
-    const found = tasksTiedTo(tx, volumes)
-      .filter((task) => isRunnable(task) && task.nodeId !== nodeId && task.slot !== 0n)
-      .flatMap((task) => {
-        const obstacle = this.deps.obstacleOn(nodeId, withCurrentPlacement(tx, task));
-        return obstacle === undefined ? [] : `service ${task.serviceAnnotations?.name} cannot run there: ${obstacle}`;
-      });
-    return [...new Set(found)];
+    return obstaclesOn(tx, nodeId, volumes, this.deps);
   }
 
   /**
@@ -256,8 +250,10 @@ function replaced(
   const { volume, homeId, nodeId, aside } = arrival;
   const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
   const hasChangedNode = leavesHome(arrival);
+  // If the volume was recreated, an undo returns to that one, whose stamp the record does not know.
+  const stampId = wasRemoved(record) ? '' : (checkOf(record)?.stampId ?? '');
   const old = hasChangedNode
-    ? { nodeId: homeId, hostname: record.hostname, volume, stampId: checkOf(record)?.stampId ?? '' }
+    ? { nodeId: homeId, hostname: record.hostname, volume, stampId }
     : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
   const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
   const next = {

@@ -204,6 +204,22 @@ export function checkReplacement(
   );
 }
 
+/** Why the services that would move with the volumes could not run on the node. */
+export function obstaclesOn(
+  tx: ReadTransaction,
+  nodeId: string,
+  volumes: readonly string[],
+  { obstacleOn }: Pick<DataDeps, 'obstacleOn'>,
+): readonly string[] {
+  const found = tasksTiedTo(tx, volumes)
+    .filter((task) => isRunnable(task) && task.nodeId !== nodeId && task.slot !== 0n)
+    .flatMap((task) => {
+      const obstacle = obstacleOn(nodeId, withCurrentPlacement(tx, task));
+      return obstacle === undefined ? [] : `service ${task.serviceAnnotations?.name} cannot run there: ${obstacle}`;
+    });
+  return [...new Set(found)];
+}
+
 export function nodeName(tx: ReadTransaction, nodeId: string): string {
   return tx.get('node', nodeId)?.description?.hostname || nodeId;
 }

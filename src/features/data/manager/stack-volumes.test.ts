@@ -83,6 +83,18 @@ it('keeps the files that a restore has put aside if another stack mounts them', 
   expect(nodes.volumes).toHaveLength(3);
 });
 
+it("deletes the volume of a folder that has moved, and says that the host's folder stays", async () => {
+  const { nodes, remove, recorded } = await begin();
+  nodes.put('w1', 'pg', { ...OWN, hasDriver: true, directory: '/srv/pg', stampId: 'a', movedTo: 'w2' });
+  nodes.report = { isChanged: true };
+  expect(await listStackVolumes('app', nodes.deps, NEVER)).toMatchObject({
+    volumes: [{ keepReason: '', losses: [{ name: 'pg', hostname: 'w2' }] }],
+    warnings: [expect.stringContaining('the folder /srv/pg on w1 stays')],
+  });
+  await remove();
+  expect([nodes.volumes, recorded()]).toEqual([[], []]);
+});
+
 it('keeps an outdated copy that somebody has written to', async () => {
   const { nodes, remove } = await begin();
   nodes.report = { isChanged: true };

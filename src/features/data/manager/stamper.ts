@@ -56,28 +56,26 @@ export class Stamper implements Component {
   }
 
   #begin(tx: ReadTransaction, queue: VolumeWorkQueue): Reconciler {
-    const plan = (record: DataRecord, nodeIds = nodesToReconcile(record)): void => {
-      for (const id of nodeIds) queue.plan(id, record.volume);
+    const plan = (now: ReadTransaction, record: DataRecord, isWanted = (_id: string) => true): void => {
+      const nodeIds = [...nodesToReconcile(record), ...rejoinedNodes(now, record)];
+      for (const id of nodeIds.filter(isWanted)) queue.plan(id, record.volume);
     };
-    for (const record of dataRecords(tx)) plan(record);
-    const changedIds = new Set(tx.find('node', by.all()).map(({ id }) => id));
+    for (const record of dataRecords(tx)) plan(tx, record);
+    const changedRecords: DataRecord[] = [];
+    const changedIds = new Set<string>();
     return {
       tables: ['resource', 'node'],
       filter: concerns,
       observe: (event) => {
-        if (event.table === 'resource') plan(dataRecordIn(event.object));
+        if (event.table === 'resource') changedRecords.push(dataRecordIn(event.object));
         else changedIds.add(event.object.id);
       },
       act: async () => {
-        const records = changedIds.size === 0 ? [] : this.deps.store.view(dataRecords);
-        for (const record of records) {
-          const nodeIds = [...changedIds].filter(
-            (id) =>
-              nodesToReconcile(record).includes(id) ||
-              this.deps.store.view((now) => copiesLeftOn(now, record, id)).length > 0,
-          );
-          plan(record, nodeIds);
-        }
+        this.deps.store.view((now) => {
+          for (const record of changedRecords.splice(0)) plan(now, record);
+          const records = changedIds.size === 0 ? [] : dataRecords(now);
+          for (const record of records) plan(now, record, (id) => changedIds.has(id));
+        });
         changedIds.clear();
         return undefined;
       },
@@ -123,15 +121,24 @@ export class Stamper implements Component {
   }
 }
 
+/** The former copies whose nodes are down or removed. */
+function lostCopies(tx: ReadTransaction, record: DataRecord): readonly FormerCopy[] {
+  const isLost = (node: Node | undefined): boolean => node === undefined || nodeTrouble(node) === 'down';
+  return formerCopiesOf(record).filter(({ isDeleted, nodeId }) => !isDeleted && isLost(tx.get('node', nodeId)));
+}
+
 /** The former copies on lost nodes that had the same host name as this ready node. */
 function copiesLeftOn(tx: ReadTransaction, record: DataRecord | undefined, nodeId: string): readonly FormerCopy[] {
-  const isLost = (other: Node | undefined): boolean => other === undefined || nodeTrouble(other) === 'down';
   const node = tx.get('node', nodeId);
   if (record === undefined || node?.status?.state !== NodeStatus_State.READY) return [];
-  return formerCopiesOf(record).filter(
-    (former) =>
-      !former.isDeleted && former.hostname === node.description?.hostname && isLost(tx.get('node', former.nodeId)),
-  );
+  return lostCopies(tx, record).filter(({ hostname }) => hostname === node.description?.hostname);
+}
+
+/** The ids of the nodes that have the host name of a lost node with a former copy. */
+function rejoinedNodes(tx: ReadTransaction, record: DataRecord): readonly string[] {
+  return lostCopies(tx, record)
+    .flatMap(({ hostname }) => (hostname === '' ? [] : tx.find('node', by.name(hostname))))
+    .flatMap(({ id }) => (copiesLeftOn(tx, record, id).length > 0 ? id : []));
 }
 
 /**

@@ -1,0 +1,149 @@
+import { describe, expect, it } from 'vitest';
+
+import { DataLoss_Fate } from '../../../src/api/index.js';
+import { dataRecord, putDataRecord } from '../../../src/features/data/model/index.js';
+import { SeededRandom } from '../../../src/sim/random.js';
+import { RestoreSwarm } from './restore-swarm.js';
+
+const { DELETED, LEFT_BEHIND, SET_ASIDE } = DataLoss_Fate;
+const RESTORE = 'data restore shop_pg --yes';
+const UNDO = 'data restore shop_pg --undo --yes';
+
+/** The volume `shop_pg` on w2 has a row that its backup lacks. */
+async function begin() {
+  const swarm = await RestoreSwarm.start();
+  swarm.home.executor.localVolumes.volumes.get('shop_pg')?.files.push('later');
+  const run = async (command: string) => {
+    const started = swarm.begin(command);
+    const { code, out, err } = await started.end();
+    expect(code, err).toBe(0);
+    return { said: (out + err).replaceAll(/\s+/g, ' '), losses: started.terminal.losses };
+  };
+  const rejoin = async (): Promise<void> => {
+    swarm.home.wipe();
+    swarm.cluster.start(swarm.home);
+    await swarm.cluster.step(10_000);
+  };
+  const bringBack = async (): Promise<void> => {
+    swarm.cluster.start(swarm.home);
+    await swarm.cluster.step(30_000);
+  };
+  const standings = async () => {
+    const copies = JSON.parse((await swarm.succeed('data ls --old --json')).out) as Record<string, string>[];
+    return copies.map(({ name = '', hostname, standing = '' }) =>
+      [name.replace(/-\d.*/, ''), hostname, standing.replace('COPY_STANDING_', '')].join(' '),
+    );
+  };
+  return { swarm, run, rejoin, bringBack, standings };
+}
+
+describe('a node that joins again', () => {
+  it('keeps its files through a restore onto it, a prune and an undo', async () => {
+    const { swarm, run, rejoin } = await begin();
+    await swarm.lose(swarm.home);
+    expect((await run('node rm w2')).losses).toContainEqual(
+      expect.objectContaining({ name: 'shop_pg', hostname: 'w2', isUncertain: true }),
+    );
+    await rejoin();
+    const { said, losses } = await run(`${RESTORE} --to w2`);
+    expect(losses).toMatchObject([{ fate: SET_ASIDE, name: 'shop_pg', hostname: 'w2', isUncertain: false }]);
+    expect(said).toContain('swarmctl data assign shop_pg --node w2');
+    expect((await run('data prune --yes')).losses).toEqual([]);
+    await run(UNDO);
+    expect(swarm.found('shop_pg')).toContain('later');
+  });
+
+  it('loses nothing by an assignment to it', async () => {
+    const { swarm, run, rejoin, standings } = await begin();
+    await swarm.lose(swarm.home);
+    await run('node rm w2');
+    await rejoin();
+    expect((await run('data assign shop_pg --node w2 --yes')).losses).toEqual([]);
+    expect(await standings()).toEqual([]);
+  });
+
+  it.each(['before', 'after'])('%s a restore elsewhere is told so, and an undo finds its copy', async (when) => {
+    const { swarm, run, rejoin } = await begin();
+    await swarm.lose(swarm.home);
+    await run('node rm w2');
+    if (when === 'before') await rejoin();
+    await run(`${RESTORE} --to w3`);
+    if (when === 'after') await rejoin();
+    expect(swarm.home.executor.localVolumes.volumes.get('shop_pg')?.stamp).toMatchObject({
+      movedTo: 'w3',
+      departure: { backupMs: expect.any(Number) },
+    });
+    await run(UNDO);
+    expect([swarm.machineOf('shop_pg').name, swarm.found('shop_pg')]).toEqual([
+      'w2',
+      expect.arrayContaining(['later']),
+    ]);
+  });
+
+  it('has its files found although an earlier release has recorded them under its old id', async () => {
+    const { swarm, run, rejoin } = await begin();
+    const before = swarm.cluster.view((tx) => dataRecord(tx, 'shop_pg'));
+    await swarm.lose(swarm.home);
+    await run('node rm w2');
+    await rejoin();
+    await run(`${RESTORE} --to w2`);
+    const update = swarm.cluster.leader?.life?.node.store()?.update((tx) => {
+      const record = dataRecord(tx, 'shop_pg');
+      if (record?.replaced === undefined || before?.check === undefined) throw new Error('it was not restored');
+      const replaced = { ...record.replaced, nodeId: before.nodeId, volume: 'shop_pg', stampId: before.check.stampId };
+      putDataRecord(tx, new SeededRandom(1), { ...record, formerCopies: [], replaced });
+    });
+    await swarm.cluster.wait(update ?? Promise.resolve());
+    // The leader looks when the node connects, as it does after the upgrade.
+    await swarm.lose(swarm.home);
+    swarm.cluster.start(swarm.home);
+    await swarm.cluster.step(30_000);
+    await run(UNDO);
+    expect(swarm.found('shop_pg')).toContain('later');
+  });
+});
+
+describe('a node that returns after a restore', () => {
+  it('has what was written after the backup, which goes only after a warning', async () => {
+    const { swarm, run, bringBack } = await begin();
+    await swarm.lose(swarm.home);
+    expect((await run(RESTORE)).losses).toMatchObject([{ fate: LEFT_BEHIND, hostname: 'w2', isUncertain: true }]);
+    await bringBack();
+    const content = 'what was written after the backup of 2026-01-02 03:00 UTC';
+    expect((await run('data ls')).said).toContain(content);
+    expect((await swarm.run('cluster doctor --json')).out).toContain(`shop_pg on w2 has ${content}`);
+    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2 until .* data restore shop_pg --undo/);
+    expect(swarm.files('shop_pg', swarm.home)).toContain('later');
+    const { losses } = await run('data prune shop_pg --yes');
+    expect(losses).toMatchObject([{ fate: DELETED, hostname: 'w2', isUncertain: false, remedyCommand: '' }]);
+    expect((await swarm.run('cluster doctor --json')).out).not.toContain('data-newer-copy');
+  });
+});
+
+describe('the source of a move', () => {
+  it('is contained in the files that a restore has set aside, until those are deleted', async () => {
+    const { run, standings, swarm } = await begin();
+    await run('data move shop_pg --to w3');
+    await run(RESTORE);
+    expect(await standings()).toEqual(['shop_pg w2 CONTAINED', 'shop_pg.swarmkit-old w3 OWN_WRITES']);
+    await run(UNDO);
+    const aside = () => [...swarm.spare.executor.localVolumes.volumes.keys()].find((name) => name.includes('-old-'));
+    await run(`data prune ${aside()} --yes`);
+    expect(await standings()).toEqual(['shop_pg w2 CONTAINED']);
+    await run(RESTORE);
+    await run(`data prune ${aside()} --yes`);
+    expect(await standings()).toEqual(['shop_pg w2 UNKNOWN']);
+    expect((await run('data move shop_pg --to w2 --replace')).losses).toMatchObject([{ fate: SET_ASIDE }]);
+    const kept = [...swarm.home.executor.localVolumes.volumes].find(([name]) => name.includes('-old-'));
+    expect(kept?.[1].files).toContain('later');
+  });
+});
+
+it('offers no undo of a restore whose volume was gone', async () => {
+  const { swarm, run } = await begin();
+  await run('service scale shop_db=0 --yes');
+  await swarm.cluster.step(10_000);
+  swarm.home.executor.localVolumes.volumes.delete('shop_pg');
+  const { said, losses } = await run(`${RESTORE} --to w3`);
+  expect([losses, said]).toEqual([[], expect.not.stringMatching(/--undo|stay there/)]);
+});
