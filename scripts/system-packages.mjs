@@ -106,6 +106,22 @@ const APPLICATIONS = {
   otherwise: 'the restores of applications will be skipped',
 };
 
+/** What the packages' scripts would do. Installed on this machine, firewalld would close its ports at the next boot. */
+const COMPLETE_FIREWALLS = `${COMPLETE_ENGINE}
+for tool in iptables ip6tables; do
+  for part in save restore; do ln -s "$tool-nft-$part" "usr/sbin/$tool-$part"; done
+done
+cp usr/share/ufw/iptables/*.rules usr/share/ufw/ufw.conf etc/ufw
+echo root:x:0:0::/:/bin/sh >etc/passwd
+echo root:x:0: >etc/group`;
+/** Only test/e2e/networks/firewalls.e2e.test.ts needs them. */
+const FIREWALLS = {
+  name: 'firewalls',
+  packages: 'ufw,firewalld,dbus-daemon,iptables,busybox-static,coreutils,grep,sed',
+  finish: COMPLETE_FIREWALLS,
+  otherwise: 'the tests with ufw and firewalld will be skipped',
+};
+
 /** Stands in for the image debian:13. It has the packages that examples/shop-ha installs, since tests have no network. */
 const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-13-patroni.tar';
 const MAKE_PATRONI_BASE = `
@@ -151,6 +167,10 @@ export async function installSystemPackages(isShort = true) {
 
 export function installApplications() {
   return unpack(APPLICATIONS);
+}
+
+export function installFirewalls() {
+  return unpack(FIREWALLS);
 }
 
 export async function installPatroni() {

@@ -5,6 +5,7 @@ import { root } from '../steps.mjs';
 import {
   installApplications,
   installEmulatorAndKernel,
+  installFirewalls,
   installPatroni,
   installSystemPackages,
   installVirtualMachines,
@@ -29,6 +30,7 @@ export async function installForApplications(args) {
     await installApplications();
     await installGitea();
   }
+  if (isSelected('test/e2e/networks/firewalls.e2e.test.ts')) await installFirewalls();
   const withPatroni = ['test/e2e/data/high-availability.e2e.test.ts', 'test/e2e/backups/replica-backups.e2e.test.ts'];
   if (withPatroni.some(isSelected)) await installPatroni();
 }

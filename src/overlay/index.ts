@@ -11,3 +11,4 @@ export * from './plan.js';
 export type { NetworkService } from './service.js';
 export type { GivenAddresses } from './spec-changes.js';
 export type { WayEnds } from './ways.js';
+export { MachineError } from './machine-error.js';

@@ -1,6 +1,6 @@
 import type { NetworkProblem } from '../agent/exec/index.js';
 import { reportedRemedy } from '../api/index.js';
-import { argv, instantOf, remedy, type Clock, type Instant, type Logger } from '../base/index.js';
+import { argv, instantOf, remedy, type Clock, type Instant, type Logger, type Remedy } from '../base/index.js';
 import { GOSSIP_PORT } from '../gossip/index.js';
 import type { LocalEndpoint } from './facts.js';
 import { placeKey, type Place } from './machine.js';
@@ -51,8 +51,8 @@ export class Problems {
   }
 }
 
-export function placeFailure(spec: NodeSpec, place: Place, error: string): Failure {
-  const common = { id: placeKey(place), remedy: RETRIED };
+export function placeFailure(spec: NodeSpec, place: Place, error: string, known?: Remedy): Failure {
+  const common = { id: placeKey(place), ...(known === undefined ? { remedy: RETRIED } : reportedRemedy(known)) };
   if (place.kind === 'container') {
     const own = Object.entries(spec.tasks).filter(([, task]) => task.container?.sandbox === place.container.sandbox);
     const name = own[0]?.[1].name ?? 'a container';

@@ -213,8 +213,8 @@ export class Reconciler {
     const spec = this.#spec;
     const error = this.deps.gossip.failure;
     this.problems.update([
-      ...this.places.all.flatMap(({ place, failure }) =>
-        failure === undefined ? [] : placeFailure(spec, place, failure),
+      ...this.places.all.flatMap(({ place, failure, advice }) =>
+        failure === undefined ? [] : placeFailure(spec, place, failure, advice),
       ),
       ...(error === undefined ? [] : [gossipFailure(spec, error)]),
       ...disconnectedFailures(spec, this.wanted?.disconnected ?? []),

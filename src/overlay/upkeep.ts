@@ -1,9 +1,10 @@
-import { backOffMs, errorText, GRID_MS, sleep, WakeUp, type Clock, type Random } from '../base/index.js';
+import { backOffMs, errorText, GRID_MS, sleep, WakeUp, type Clock, type Random, type Remedy } from '../base/index.js';
 import { CHECK_PERIOD_MS } from './check-periods.js';
 import { difference } from './difference.js';
 import type { WantedPlace } from './facts.js';
 import type { FoundItem } from './items.js';
 import type { Changes, NetworkMachine, Place } from './machine.js';
+import { MachineError } from './machine-error.js';
 
 const RETRY = { factorMs: 50, maxMs: 2_000 };
 
@@ -22,6 +23,8 @@ export class Upkeep {
   found: readonly FoundItem[] | undefined;
   /** Why the last attempt has failed. */
   failure: string | undefined;
+  /** What the user can do about that failure, if the machine has said so. */
+  advice: Remedy | undefined;
   /** The last revision that was applied in full. */
   applied = 0;
   #wanted: WantedPlace;
@@ -86,6 +89,7 @@ export class Upkeep {
         [this.failure, failures] = [undefined, 0];
       } catch (error) {
         [this.failure, failures] = [errorText(error), failures + 1];
+        this.advice = error instanceof MachineError ? error.advice : undefined;
         this.check();
       }
       onAttempt(this.place, hasChanged || this.failure !== before);

@@ -1,9 +1,17 @@
 import { readFile } from 'node:fs/promises';
 
-import type { FoundItem } from '../../overlay/index.js';
+import { argv, errorText, remedy } from '../../base/index.js';
+import { MachineError, type FoundItem } from '../../overlay/index.js';
 import { CachedReading } from './cached-reading.js';
+import {
+  FILTER_TABLE,
+  readNativeFilter,
+  rewritesOfHidden,
+  type NativeFilter,
+  type NativeRule,
+} from './native-filter.js';
 import { rulesGeneration } from './nftables.js';
-import { hasEngineChain, hasUserRules, overridesRules, passRemoval, passSteps } from './pass.js';
+import { hasEngineChain, hasUserRules, overridesRules, passInsertion, passRemoval, passSteps } from './pass.js';
 import { runAll, runTool } from './tools.js';
 
 const PLAIN = 'iptables';
@@ -13,6 +21,8 @@ const NFT = 'iptables-nft';
 interface RuleSet {
   readonly tool: string;
   readonly listed: string;
+  /** Set if only nft could list it. */
+  readonly nativeRules?: readonly NativeRule[];
 }
 
 /**
@@ -28,8 +38,10 @@ export class PassRules {
   readonly #reading = new CachedReading<readonly RuleSet[]>();
   #otherTool: string | undefined;
 
+  /** Rules that cannot be listed count as damaged, so that the other items of the machine are still kept. */
   async read(): Promise<readonly FoundItem[]> {
-    const sets = await this.#list();
+    const sets = await this.#list().catch(() => undefined);
+    if (sets === undefined) return [{ kind: 'pass', name: '', isUnknown: true }];
     if (sets.every(({ listed }) => passRemoval(listed).length === 0)) return [];
     return [{ kind: 'pass', name: '', ...(sets.some((set) => stepsIn(set).length > 0) ? { isUnknown: true } : {}) }];
   }
@@ -40,31 +52,30 @@ export class PassRules {
     return !sets.some(hasEngineChain) && sets.some(overridesRules);
   }
 
-  /** Whether the operator filters published ports for IPv4, and nothing that reaches the machine over IPv6. */
+  /** Whether the operator filters published ports for IPv4, and nothing that reaches the machine over IPv6. Rejects if it cannot tell. */
   async leavesIpv6Open(): Promise<boolean> {
     const [set] = (await this.#list()).filter(({ listed }) => hasUserRules(listed));
     if (set === undefined) return false;
-    const listed = await listRules(set.tool.replace('iptables', 'ip6tables')).catch(() => '');
+    const listed = await listRules(set.tool.replace('iptables', 'ip6tables'));
     return !/^(-P INPUT DROP|-A INPUT )/m.test(listed);
   }
 
-  put(): Promise<void> {
-    return this.#change(stepsIn);
+  async put(): Promise<void> {
+    try {
+      await runAll((await this.#list()).map((set) => () => (belongsIn(set) ? putInto(set) : removeFrom(set))));
+    } catch (error) {
+      const advice = remedy(
+        'correct this on the node; it retries automatically',
+        'if your own nftables rules define that chain, leave its name to iptables: change it in their file, and run',
+        argv`nft rename chain ${FILTER_TABLE.split(' ')} FORWARD own-forward`,
+      );
+      const message = `cannot put the rule for them into chain FORWARD of table ${FILTER_TABLE}: ${errorText(error)}`;
+      throw new MachineError(message, advice, error);
+    }
   }
 
-  remove(): Promise<void> {
-    return this.#change(({ listed }) => passRemoval(listed));
-  }
-
-  /** Applies all steps of a set at once. */
-  async #change(stepsFor: (set: RuleSet) => readonly string[]): Promise<void> {
-    const restore = async (set: RuleSet): Promise<void> => {
-      const steps = stepsFor(set);
-      if (steps.length === 0) return;
-      const input = ['*filter', ...steps, 'COMMIT\n'].join('\n');
-      await runTool(undefined, [`${set.tool}-restore`, '--wait', '--noflush'], input);
-    };
-    await runAll((await this.#list()).map((set) => () => restore(set)));
+  async remove(): Promise<void> {
+    await runAll((await this.#list()).map((set) => () => removeFrom(set)));
   }
 
   async #list(): Promise<readonly RuleSet[]> {
@@ -75,13 +86,14 @@ export class PassRules {
     // Only nftables counts its changes.
     const generation = mayExist ? undefined : rulesGeneration();
     return this.#reading.get([generation], async () => {
-      const [plain, other] = await Promise.all([listRules(PLAIN), mayExist ? listRules(tool).catch(() => '') : '']);
-      this.usesLegacy = tool === NFT || hasEngineChain(other);
+      const empty = { tool, listed: '' };
+      const [plain, other] = await Promise.all([
+        listSet(PLAIN, tool === LEGACY),
+        mayExist ? listSet(tool, tool === NFT).catch(() => empty) : empty,
+      ]);
+      this.usesLegacy = tool === NFT || hasEngineChain(other.listed);
       if (this.usesLegacy) this.#legacyUse.resolve();
-      return [
-        { tool: PLAIN, listed: plain },
-        { tool, listed: other },
-      ];
+      return [plain, other];
     });
   }
 }
@@ -91,8 +103,54 @@ async function isPlainNft(): Promise<boolean> {
   return (await runTool(undefined, [PLAIN, '--version'])).includes('nf_tables');
 }
 
-function stepsIn({ tool, listed }: RuleSet): readonly string[] {
-  return tool === PLAIN || hasEngineChain(listed) ? passSteps(listed) : passRemoval(listed);
+function belongsIn({ tool, listed }: RuleSet): boolean {
+  return tool === PLAIN || hasEngineChain(listed);
+}
+
+function stepsIn(set: RuleSet): readonly string[] {
+  return belongsIn(set) ? passSteps(set.listed) : passRemoval(set.listed);
+}
+
+/** New rules come from iptables. Rules of nft would keep it from listing the chain, even after the others have gone. */
+async function putInto(set: RuleSet): Promise<void> {
+  if (set.nativeRules === undefined) return restore(set, passSteps(set.listed));
+  const insertion = passInsertion(set.listed);
+  if (insertion.length === 0) return;
+  await restore(set, insertion);
+  await runNft(rewritesOfHidden(set.nativeRules, (await listNative()).rules));
+  await removeFrom(set);
+}
+
+/** Removes those of our rules that were there when the set was listed. */
+async function removeFrom(set: RuleSet): Promise<void> {
+  if (set.nativeRules === undefined) return restore(set, passRemoval(set.listed));
+  const ours = set.nativeRules.filter(({ line }) => passRemoval(line).length > 0);
+  await runNft(ours.map(({ chain, handle }) => `delete rule ${FILTER_TABLE} ${chain} handle ${handle}`));
+}
+
+async function runNft(commands: readonly string[]): Promise<void> {
+  if (commands.length > 0) await runTool(undefined, ['nft', '-f', '-'], `${commands.join('\n')}\n`);
+}
+
+/** Applies all steps at once. */
+async function restore({ tool }: RuleSet, steps: readonly string[]): Promise<void> {
+  if (steps.length === 0) return;
+  await runTool(undefined, [`${tool}-restore`, '--wait', '--noflush'], ['*filter', ...steps, 'COMMIT\n'].join('\n'));
+}
+
+/** If nft cannot list the set either, it rejects with the failure of iptables. */
+async function listSet(tool: string, isInNftables: boolean): Promise<RuleSet> {
+  try {
+    return { tool, listed: await listRules(tool) };
+  } catch (error) {
+    if (!isInNftables) throw error;
+    const { listed, rules } = await listNative().catch(() => Promise.reject(error));
+    return { tool, listed, nativeRules: rules };
+  }
+}
+
+async function listNative(): Promise<NativeFilter> {
+  return readNativeFilter(await runTool(undefined, ['nft', '--handle', '--terse', `list table ${FILTER_TABLE}`]));
 }
 
 function listRules(tool: string): Promise<string> {

@@ -1,9 +1,10 @@
 import { MARK } from './rules.js';
 
 /** The chain for the operator's rules. Source: Docker Engine. */
-const USER_CHAIN = 'DOCKER-USER';
+export const USER_CHAIN = 'DOCKER-USER';
 
-const OURS = `-m connmark --mark ${MARK} -j `;
+/** Our rules, up to their target. */
+export const OURS = `-m connmark --mark ${MARK} -j `;
 
 /**
  * The commands of iptables that let connections to published ports pass: after the operator's rules, and before those
@@ -11,7 +12,30 @@ const OURS = `-m connmark --mark ${MARK} -j `;
  * @param listed the output of `iptables --list-rules`.
  */
 export function passSteps(listed: string): readonly string[] {
-  const forward = listed.split('\n').flatMap((line) => /^-A FORWARD (.*)/.exec(line)?.[1] ?? []);
+  const move = passMove(listed);
+  return move === undefined ? [] : [...passRemoval(listed), ...insertion(move.wanted, move.at)];
+}
+
+/** Only the commands that add our rules, for a caller that removes the old ones afterwards. */
+export function passInsertion(listed: string): readonly string[] {
+  const move = passMove(listed);
+  if (move === undefined) return [];
+  const forward = forwardRules(listed);
+  const othersAt = forward.flatMap((rule, at) => (rule.startsWith(OURS) ? [] : at));
+  return insertion(move.wanted, othersAt[move.at] ?? forward.length);
+}
+
+function insertion(rules: readonly string[], at: number): readonly string[] {
+  return rules.map((rule, offset) => `-I FORWARD ${at + offset + 1} ${rule}`);
+}
+
+function forwardRules(listed: string): readonly string[] {
+  return listed.split('\n').flatMap((line) => /^-A FORWARD (.*)/.exec(line)?.[1] ?? []);
+}
+
+/** Our rules, and the number of other rules that belong before them. Undefined if they are in place. */
+function passMove(listed: string): { readonly wanted: readonly string[]; readonly at: number } | undefined {
+  const forward = forwardRules(listed);
   const others = forward.filter((rule) => !rule.startsWith(OURS));
   const user = others.indexOf(`-j ${USER_CHAIN}`);
   const engine = others.indexOf('-j DOCKER-FORWARD');
@@ -20,9 +44,9 @@ export function passSteps(listed: string): readonly string[] {
   const at = isInOrder ? user + 1 : Math.max(engine, 0);
   const targets = isInOrder || !hasEngineChain(listed) ? ['ACCEPT'] : [USER_CHAIN, 'ACCEPT'];
   const wanted = targets.map((target) => `${OURS}${target}`);
-  const removal = passRemoval(listed);
-  if (removal.length === wanted.length && wanted.every((rule, offset) => forward[at + offset] === rule)) return [];
-  return [...removal, ...wanted.map((rule, offset) => `-I FORWARD ${at + offset + 1} ${rule}`)];
+  const hasNoOthers = passRemoval(listed).length === wanted.length;
+  const isInPlace = hasNoOthers && wanted.every((rule, offset) => forward[at + offset] === rule);
+  return isInPlace ? undefined : { wanted, at };
 }
 
 /** Whether an engine keeps its rules in the listed set. */

@@ -60,11 +60,15 @@ export class ReturnRoutes {
     const found = await this.#table.read(namespace);
     const [item] = itemsOf(found, 'return-routes');
     if (item === undefined) return found;
+    // Routes that cannot be listed count as damaged, so that the container's other rules are still kept.
+    const isWhole = await this.#isWhole(namespace, item).catch(() => false);
+    return isWhole ? found : [{ kind: item.kind, name: '', isUnknown: true }];
+  }
+
+  async #isWhole(namespace: string, item: ItemOf<'return-routes'>): Promise<boolean> {
     const routing = await this.#reading.get([await routingVersion(namespace)], () => readRouting(namespace));
     const isSame = routing.defaultDevice === this.#routing.defaultDevice && routeChanges(item, routing).length === 0;
-    return isSame && (await hasSettings(namespace, SETTINGS))
-      ? found
-      : [{ kind: item.kind, name: '', isUnknown: true }];
+    return isSame && hasSettings(namespace, SETTINGS);
   }
 
   async apply(namespace: string, changes: Changes): Promise<void> {

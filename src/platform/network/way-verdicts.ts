@@ -3,12 +3,12 @@ import { reportedRemedy } from '../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../base/index.js';
 import type { GatewayBridge, WayEnds } from '../../overlay/index.js';
 import { addressesOf, type Link } from './links.js';
+import { FILTER_TABLE } from './native-filter.js';
 import { ACCEPT_MARK_REMEDY, MARK } from './rules.js';
 import { FAR_END, type Dropped, type Fate } from './way-trace.js';
 
 /** Where an engine with the firewall backend nftables keeps its rules. Source: Docker Engine 29. */
 const ENGINE_TABLE = 'ip docker-bridges';
-const IPTABLES = 'ip filter';
 
 const RESTART = 'restart Docker, which restores its rules';
 const OWN_RULES = 'if it runs with "iptables": false, run';
@@ -94,7 +94,7 @@ function dropVerdict(way: Way, fate: Dropped, bridge: string, listed: string): V
 }
 
 function exception(way: Way, { table, chain }: Dropped, bridge: string): Remedy {
-  if (way === 'out' && table === IPTABLES && chain === 'FORWARD') {
+  if (way === 'out' && table === FILTER_TABLE && chain === 'FORWARD') {
     const answers = argv`iptables -A FORWARD -o ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`;
     return remedy(RESTART, OWN_RULES, argv`iptables -A FORWARD -i ${bridge} -j ACCEPT`, 'and', answers);
   }

@@ -13,6 +13,7 @@ import { hasLink } from '../../../src/platform/network/links.js';
 import { namespacePath, ownNamespaceId } from '../../../src/platform/network/namespaces.js';
 import { NativeSockets } from '../../../src/platform/network/native-sockets.js';
 import { Shells } from '../../../src/platform/network/shells.js';
+import { TOOL_ENVIRONMENT, TOOL_TIMEOUT_MS } from '../../../src/platform/network/tools.js';
 import {
   testNetworkMachine,
   GATEWAY_BRIDGE,
@@ -131,6 +132,69 @@ requires({ root: true, netns: true })('a machine that is set up', () => {
       expect(await repair(), command).toEqual(kinds);
       expect(await repair(), command).toEqual([]);
     }
+  });
+
+  it("keeps its rule between the operator's and the engine's in a table that only nft can list", async () => {
+    const { machine, repair } = await setUp();
+    onTestFinished(() => run('nft delete table ip filter'));
+    const forward = () =>
+      execFileSync('nft', ['list chain ip filter FORWARD'], { encoding: 'utf8' }).match(/ct (state|mark)|DOCKER-\w+/g);
+    const damages = [
+      [
+        `iptables -N DOCKER-USER; iptables -N DOCKER-FORWARD; iptables -A FORWARD -j DOCKER-USER
+        iptables -A FORWARD -j DOCKER-FORWARD; nft insert rule ip filter FORWARD ct state established accept`,
+        'pass',
+      ],
+      ['saved="$(nft list ruleset)"; nft flush ruleset; echo "$saved" | nft -f -'],
+      [
+        'nft add rule ip filter FORWARD ct mark 0x53574b accept; nft flush chain ip swarmkit-ts answers',
+        'entrance',
+        'pass',
+      ],
+    ];
+    for (const [command = '', ...kinds] of damages) {
+      run(command);
+      expect(await repair(), command).toEqual(kinds);
+      expect(await repair(), command).toEqual([]);
+      expect(forward(), command).toEqual(['ct state', 'DOCKER-USER', 'ct mark', 'DOCKER-FORWARD']);
+    }
+    await machine.apply(HOST, { put: [], remove: await machine.read(HOST) });
+    expect(forward()).toEqual(['ct state', 'DOCKER-USER', 'DOCKER-FORWARD']);
+  });
+
+  it('adds its rule only once if nft cannot show the matches of iptables', async () => {
+    const { repair, programs } = await setUp();
+    onTestFinished(() => run('nft delete table ip filter'));
+    programs.mockRestore();
+    const shells = new Shells({ env: TOOL_ENVIRONMENT, timeoutMs: TOOL_TIMEOUT_MS });
+    const runProgram = shells.run.bind(shells);
+    const plainNft = vi.spyOn(Shells.prototype, 'run').mockImplementation(async (command, input) => {
+      const result = await runProgram(command, input);
+      return { ...result, output: result.output.replaceAll('ct mark 0x53574b', 'xt match "connmark"') };
+    });
+    onTestFinished(() => plainNft.mockRestore());
+    run('iptables --flush FORWARD', 'nft insert rule ip filter FORWARD ct state established accept');
+    expect([await repair(), await repair()]).toEqual([['pass'], []]);
+  });
+
+  it('repairs its table although no program can list FORWARD', async () => {
+    const { machine, repair, programs } = await setUp();
+    run('nft flush chain ip swarmkit-ts answers');
+    programs.mockRestore();
+    const shells = new Shells({ env: TOOL_ENVIRONMENT, timeoutMs: TOOL_TIMEOUT_MS });
+    const runProgram = shells.run.bind(shells);
+    const broken = vi
+      .spyOn(Shells.prototype, 'run')
+      .mockImplementation((command, input) =>
+        runProgram(/--list-rules|list table ip filter/.test(command.join(' ')) ? ['false'] : command, input),
+      );
+    try {
+      const changes = difference(SAMPLES.host.items, await machine.read(HOST));
+      await expect(machine.apply(HOST, changes)).rejects.toThrow('chain FORWARD of table ip filter');
+    } finally {
+      broken.mockRestore();
+    }
+    expect(await repair()).toEqual([]);
   });
 
   it("gives the machine its end of a veth pair, also while this thread is in a network's namespace", async () => {

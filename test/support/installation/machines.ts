@@ -44,7 +44,10 @@ export interface MachineOptions extends EngineChoice {
   /** For the files of the engine. */
   readonly directory?: string;
   readonly nameServers?: readonly string[];
-  /** Further flags of the engine. */
+  /** For a machine that was prepared before its engine starts. Default: a new one. */
+  readonly namespace?: NetworkNamespace;
+  /** Further variables and flags of the engine. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly args?: readonly string[];
   /** Which program takes iptables-legacy for `iptables`. */
   readonly legacyFor?: 'engine' | 'swarmd' | undefined;
@@ -54,15 +57,22 @@ export async function startMachine(
   lab: Lab,
   network: TestNetwork,
   hostname: string,
-  { nameServers = [network.address], legacyFor, args = [], ...choice }: MachineOptions = {},
+  {
+    nameServers = [network.address],
+    namespace: prepared,
+    legacyFor,
+    env = {},
+    args = [],
+    ...choice
+  }: MachineOptions = {},
 ): Promise<Machine> {
-  const namespace = await network.namespace();
+  const namespace = prepared ?? (await network.namespace());
   const legacy = legacyFor === 'engine' ? await linkLegacy(lab.makeDirectory()) : undefined;
   const dockerd = await lab.dockerd(hostname, {
     env:
       legacy === undefined
-        ? {}
-        : { PATH: `${legacy}:${dirname(dockerdPath(choice.engine ?? 'newest'))}:${process.env['PATH']}` },
+        ? env
+        : { ...env, PATH: `${legacy}:${dirname(dockerdPath(choice.engine ?? 'newest'))}:${process.env['PATH']}` },
     netns: namespace.name,
     args: [...nameServers.flatMap((server) => ['--dns', server]), ...args],
     ...choice,

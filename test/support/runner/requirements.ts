@@ -68,6 +68,8 @@ export interface Requirements {
   readonly dnsChallenge?: boolean;
   /** Traefik, and the ACME server Pebble. */
   readonly https?: boolean;
+  /** ufw and firewalld. Only a run that selects their test unpacks them. */
+  readonly firewalls?: boolean;
   /** A headless browser. */
   readonly browser?: boolean;
   /** Docker Engine 28 or later. */
@@ -125,6 +127,7 @@ const POSTGRES = '/usr/share/doc/postgresql';
 const NEWEST_CLIENTS = '/var/cache/swarmkit-ts/docker-clients-forky';
 export const NEWEST_CLI = `${NEWEST_CLIENTS}/usr/bin/docker`;
 export const NEWEST_PLUGINS = `${NEWEST_CLIENTS}/usr/libexec/docker/cli-plugins`;
+export const FIREWALLS = '/var/cache/swarmkit-ts/firewalls-forky';
 /** If there are two, tests use both. */
 export const CLIS = ['/usr/bin/docker', '/usr/local/bin/docker'];
 
@@ -247,6 +250,8 @@ export function missing(requirements: Requirements): readonly string[] {
     reasons.push(`needs ${PEBBLE} (Debian: pebble) and ${TRAEFIK} (npm test installs it if micromamba exists)`);
   if (requirements.dnsChallenge === true && ![LEGO, KNOT].every(isExecutable))
     reasons.push(`needs ${KNOT} (Debian: knot) and ${LEGO} (npm test unpacks it)`);
+  if (requirements.firewalls === true && !existsSync(FIREWALLS))
+    reasons.push(`needs ufw and firewalld in ${FIREWALLS} (npm run test:all unpacks them)`);
   if (requirements.browser === true && !isExecutable(BROWSER)) reasons.push(`needs ${BROWSER} (Debian: chromium)`);
   if (requirements.newestEngine === true && !(hasNewestEngine() && engineMajor() >= 28))
     reasons.push(`needs Docker Engine 28 or later in ${NEWEST_ENGINE}`);
