@@ -1,8 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { NAMESPACE_LABEL, taskState, TaskState } from '../../src/api/index.js';
+import { backupFindings } from '../../src/features/backups/manager/backup-findings.js';
+import { BACKUP_OF_LABEL } from '../../src/features/backups/model/index.js';
 import { dataRecords } from '../../src/features/data/model/index.js';
-import { DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../src/specs/labels.js';
+import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -121,4 +123,17 @@ describe('a Compose service without the label for data', () => {
     await run(`service update shop_kv --label-add ${DATA_KEEP_LABEL}=false`, 'data forget kv');
     expect(recorded()).toEqual([]);
   });
+});
+
+it('names the volume of a new replica that lacks the backups of the others', async () => {
+  await create(`${OF_COMPOSE} ${ONE_PER_NODE} ${PER_SLOT}`);
+  const job = `--volume kv-1:/kv --label ${BACKUP_OF_LABEL}=kv-1 --label ${CRON_LABEL}=@yearly`;
+  await dialogue.answer(`service create --name backup --image restic --replicas 0 --restart-condition none ${job}`);
+  const missing = () =>
+    dialogue.world.store
+      .view((tx) => backupFindings(tx, 0))
+      .flatMap(({ code, what }) => (code === 'backup-missing' ? what : []));
+  expect(missing()).toEqual([]);
+  expect(await dialogue.answer('service scale shop_kv=2')).toContain('gets kv-2, which no job backs up');
+  expect(missing()).toEqual(['volume kv-2 gets no backups, unlike kv-1']);
 });

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { create, TaskSchema } from '../../../api/index.js';
 import type { Named, Payload, Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { withBackupJobs } from './backup-jobs.js';
@@ -127,4 +128,12 @@ it("gives an image's volume below a labelled one its job, and notes different sc
   expect(project.services['inner-backup']?.environment).not.toHaveProperty('BACKUP_LOAD');
   noteDifferentSchedules(project, remarks);
   expect(remarks.notes.at(-1)).toContain('services.web.volumes: they have different backup schedules');
+});
+
+it('gives the jobs to the slots that run, if an earlier scaling has left a gap', () => {
+  const web = { deploy: { replicas: 2 }, volumes: [{ type: 'volume', source: 'kv', target: '/kv' }] };
+  const volumes = { kv: { name: 'shop_kv-{{.Task.Slot}}', labels: { 'com.swarmkit.backup': '@daily' } } };
+  const tasks = [2n, 3n].map((slot) => create(TaskSchema, { slot }));
+  const { services } = withBackupJobs({ name: 'shop', services: { web }, volumes }, SECRET, new Remarks(), () => tasks);
+  expect(Object.keys(services)).toEqual(['web', 'kv-2-backup', 'kv-3-backup']);
 });
