@@ -1,10 +1,15 @@
-// Runs the checks of the source and the docs, until one fails: `npm run check -- [NAME…]`.
+// Runs the checks of the source, the docs and the package, until one fails: `npm run check -- [NAME…]`.
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 
 import { fail, root } from './steps.mjs';
 
 const typeCheck = (project) =>
   `tsc -p ${project}.json --noEmit --incremental --tsBuildInfoFile node_modules/.cache/${project}.tsbuildinfo`;
+
+const { name: packageName, version } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));
+const PACKED = '.tmp';
+const TARBALL = `${PACKED}/${packageName}-${version}.tgz`;
 
 const CHECKS = {
   types: `${typeCheck('tsconfig')} && ${typeCheck('tsconfig.page')}`,
@@ -12,6 +17,14 @@ const CHECKS = {
   format: 'biome format .',
   deadcode: 'knip',
   docs: 'npm run --silent docs:check',
+  // The package has only ES modules.
+  package: [
+    'node scripts/setup.mjs',
+    'node scripts/public-types.mjs',
+    `npm pack --silent --ignore-scripts --pack-destination ${PACKED}`,
+    `publint run --strict ${TARBALL}`,
+    `attw --profile esm-only --format ascii ${TARBALL}`,
+  ].join(' && '),
 };
 
 const all = Object.keys(CHECKS);

@@ -4,14 +4,15 @@ import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-import { inProcessExecutor, startNode } from '../../src/embed/index.js';
 import { IDLE_MS } from '../harness/quick.js';
 import { inRounds, type Row } from '../harness/row.js';
+import { importLibrary } from './library.js';
 
 const PROGRAM = fileURLToPath(new URL('program.js', import.meta.url));
 
 /** What nodes cost the program that embeds them. Each figure comes from a new Node.js without flags. */
 export async function run(): Promise<readonly Row[]> {
+  const { inProcessExecutor, startNode } = await importLibrary();
   return inRounds(async () => {
     const startMs = await measure('start');
     const stateDir = mkdtempSync(`${tmpdir()}/embedded-`);

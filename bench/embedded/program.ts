@@ -3,10 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 
-import type * as Library from '../../src/embed/index.js';
-
-/** Not a literal, so that the compiler needs no built package. */
-const LIBRARY: string = 'swarmkit-ts/node';
+import type { Invitation } from '../../src/embed/index.js';
+import { importLibrary } from './library.js';
 
 const [part, idleMs, invitation] = process.argv.slice(2);
 const directory = mkdtempSync(`${tmpdir()}/embedded-`);
@@ -16,7 +14,7 @@ process.stdout.write(JSON.stringify(await (part === 'start' ? firstTaskMs() : id
 /** From before the import until each of a manager and two workers runs a task. */
 async function firstTaskMs(): Promise<number> {
   const startMs = performance.now();
-  const { inProcessExecutor, startNode } = (await import(LIBRARY)) as typeof Library;
+  const { inProcessExecutor, startNode } = await importLibrary();
   const optionsOf = (name: string, onTask: () => void) => ({
     stateDir: `${directory}/${name}`,
     executor: inProcessExecutor(async () => onTask()),
@@ -37,8 +35,8 @@ async function firstTaskMs(): Promise<number> {
 /** The growth of the resident memory by the import and one node. Nothing forces a garbage collection. */
 async function idleMebibytes(): Promise<number> {
   const beforeBytes = process.memoryUsage.rss();
-  const { inProcessExecutor, startNode } = (await import(LIBRARY)) as typeof Library;
-  const join = invitation === undefined ? undefined : (JSON.parse(invitation) as Library.Invitation);
+  const { inProcessExecutor, startNode } = await importLibrary();
+  const join = invitation === undefined ? undefined : (JSON.parse(invitation) as Invitation);
   await using _node = await startNode({ stateDir: directory, executor: inProcessExecutor(async () => 0), join });
   await setTimeout(Number(idleMs));
   return (process.memoryUsage.rss() - beforeBytes) / 2 ** 20;

@@ -78,6 +78,9 @@ export function settingsOf({
 function shapeProblem(given: unknown): string | undefined {
   if (!isObject(given) || given['stateDir'] === undefined)
     return "stateDir is missing: name a directory for the node's state";
+  if (typeof given['executor'] === 'function') {
+    return 'executor is a function: call it if it makes an executor, or pass it to inProcessExecutor if it runs a task';
+  }
   const rules = new Map(Object.entries(RULES));
   for (const [name, value] of Object.entries(given)) {
     const [allowed, isAllowed] = rules.get(name) ?? [];

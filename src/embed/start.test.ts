@@ -169,6 +169,7 @@ describe('an embedded node', () => {
     [{ executor: 'podman' }, "executor must be 'process', 'docker', or an object"],
     [{ executor: { start() {}, stop() {} } }, 'executor.wait must be a function'],
     [{ executor: { start() {}, wait() {}, stop() {}, timeoutMs: 0 } }, 'executor.timeoutMs must be a number above 0'],
+    [{ executor: () => ({}) }, 'executor is a function: call it'],
     [{ join: 'a:1' }, 'join must be { address, token }'],
     [{ join: { address: 'a', token: TOKEN } }, "join.address must be a manager's host:port"],
     [{ join: { address: 'a:1', token: 'secret' } }, 'join.token must be SWMTKN-1-…'],

@@ -36,6 +36,16 @@ export interface SimClusterOptions {
   readonly watchers?: (cluster: SimCluster) => readonly StoreWatcher[];
 }
 
+const OPTIONS: Readonly<Record<keyof SimClusterOptions, true>> = {
+  seed: true,
+  executor: true,
+  script: true,
+  csiPlugins: true,
+  openHistory: true,
+  verbose: true,
+  watchers: true,
+};
+
 /** The error if a reply is lost. The call may or may not have taken effect. */
 function replyLost(): SwarmError {
   return new SwarmError(Code.UNAVAILABLE, 'the manager was killed before it replied', {
@@ -69,9 +79,7 @@ export class SimCluster {
   #observed: SimMachine | undefined;
 
   constructor(options: SimClusterOptions) {
-    if (options.executor !== undefined && typeof options.executor !== 'function') {
-      throw invalid("executor must be a function that makes a machine's executor");
-    }
+    checkOptions(options);
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     this.network = new SimNetwork({}, { clock: this.clock, random: this.random.fork() });
@@ -290,6 +298,16 @@ export class SimCluster {
       note(fields, message);
     };
     return { ...base, debug: note, info: note, warn: note, error: noted };
+  }
+}
+
+/** JavaScript checks no types, and with a mistyped `executor` a test would pass without ever running that one. */
+function checkOptions(options: SimClusterOptions): void {
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(OPTIONS, name));
+  if (unknown !== undefined)
+    throw invalid(`SimCluster: there is no option ${unknown}, only ${Object.keys(OPTIONS).join(', ')}`);
+  if (options.executor !== undefined && typeof options.executor !== 'function') {
+    throw invalid("SimCluster: executor must be a function that makes a machine's executor");
   }
 }
 

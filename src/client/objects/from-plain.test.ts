@@ -49,7 +49,7 @@ it.each<[string, unknown]>([
   ['spec.replicated.replicas must be a whole number', { replicated: { replicas: 1.5 } }],
   ['spec.replicated.replicas must be a whole number', { replicated: { replicas: 2n } }],
   ['spec.endpoint.ports[0].targetPort must be a whole number', { endpoint: { ports: [{ targetPort: 2 ** 32 }] } }],
-  ['spec.task.container.env must be a list', withTask({ container: { env: { A: '1' } } })],
+  ['spec.task.container.env must be a list of NAME=value', withTask({ container: { env: { A: '1' } } })],
   ['spec.task.container.init must be true or false', withTask({ container: { init: 'yes' } })],
   ['spec.task.restart.condition must be one of none, on-failure, any', withTask({ restart: { condition: 'always' } })],
   ['spec.task.restart.delayMs must be a number of milliseconds', withTask({ restart: { delayMs: '5s' } })],

@@ -122,7 +122,7 @@ function fieldOf(field: DescField, given: unknown, path: string, old: unknown): 
     return mapValues(given, (item, key) => valueOf(field, item, `${path}[${JSON.stringify(key)}]`));
   }
   if (field.fieldKind !== 'list') return valueOf(field, given, path, old);
-  if (!Array.isArray(given)) throw wrong(path, 'a list');
+  if (!Array.isArray(given)) throw wrong(path, field.name === 'env' ? 'a list of NAME=value' : 'a list');
   const oldItems = (old as unknown[]).map((item) => ({ item, plain: plainValue(field, item) }));
   return Array.from(given, (item: unknown, at) => {
     const kept = oldItems.find(({ plain }) => isDeepStrictEqual(plain, item));

@@ -2,12 +2,13 @@ import { expect, it } from 'vitest';
 
 import { DAY_MS } from '../../../src/base/index.js';
 import { inProcessExecutor, startNode } from '../../../src/embed/index.js';
-import { words } from '../../support/engines/docker-cli.js';
+import { runCommand, words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
 import { converged } from '../../support/lab/swarm.js';
 import { swarmctl } from '../../support/lab/swarmctl.js';
 import { HOST_NETWORK_ONLY, init, STOCK_ELECTION, TestSwarm } from '../../support/lab/test-swarm.js';
 import { waitFor } from '../../support/lab/wait.js';
+import { REPOSITORY } from '../../support/runner/repository.js';
 import { installedClis, requires } from '../../support/runner/requirements.js';
 
 requires({ root: true, dockerd: true, netns: true, cli: true })('an embedded node', () => {
@@ -60,5 +61,28 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('an embedded nod
     await converged(docker, 'web', 1);
     await docker.ok(words('swarm leave --force'));
     expect([node.status.state, await docker.ok(words('ps --all --quiet'))]).toEqual(['inactive', '']);
+  });
+
+  it('lets its process end while the containers run on, and finds them again in the next', async () => {
+    const engine = await lab.dockerd('beside');
+    const docker = lab.cli(installedClis()[0]?.path ?? '', engine);
+    const image = await docker.ok(words('image inspect --format {{.Id}} busybox'));
+    const options = { stateDir: lab.makeDirectory(), executor: 'docker', engineAddr: `unix://${engine.socketPath}` };
+    const container = { image, command: ['sleep', '1000'], stopSignal: 'SIGKILL' };
+    const program = `
+      import { startNode } from 'swarmkit-ts/node';
+      await using node = await startNode(${JSON.stringify(options)});
+      const { services, tasks } = node.client;
+      if ((await services.list()).length === 0) await services.create(${JSON.stringify({ name: 'web', task: { container } })});
+      for await (const { objects } of tasks.watch()) if (objects.some(({ status }) => status.state === 'running')) break;`;
+    const containersAfterRun = async (): Promise<readonly string[]> => {
+      const result = await runCommand(process.execPath, ['--input-type=module', '--eval', program], {
+        cwd: REPOSITORY,
+      });
+      expect(result).toEqual({ code: 0, stdout: '', stderr: '' });
+      return docker.lines(words('ps --quiet'));
+    };
+    const first = await containersAfterRun();
+    expect([first.length, await containersAfterRun()]).toEqual([1, first]);
   });
 });
