@@ -39,7 +39,7 @@ it('sets a copy aside that Compose has written to after the move', async () => {
   pg()?.files.push('newer row');
   const said = await swarm.succeed(BACK);
   expect(said).toContain('move volume app0_pg to w2, and set the copy there aside');
-  expect(said).toContain('warning: app0_pg on w2 was written to after its data had moved');
+  expect(said).toContain('warning: app0_pg on w2 has what something outside the swarm has written after a move');
   expect(said).toMatch(/the replaced files are kept in volume app0_pg.swarmkit-old-\S+ on w2/);
   expect(asides()).toEqual([expect.arrayContaining(['newer row'])]);
   expect(pg()?.files).not.toContain('newer row');
