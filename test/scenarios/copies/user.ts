@@ -107,6 +107,12 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     );
   }
 
+  get isTiedToNode(): boolean {
+    const services = this.stage.swarm.cluster.view((tx) => tx.find('service', by.all()));
+    const constraints = services.flatMap(({ spec }) => spec?.task?.placement?.constraints ?? []);
+    return this.shape.kind === 'spread' && constraints.some((one) => one.startsWith('node.id=='));
+  }
+
   /** Whether the wanted containers run, and no others. */
   get isAtRest(): boolean {
     const { running } = this.stage.writers;
@@ -236,7 +242,7 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     const [, node, directory, project] =
       /and run(?: on (\w+))?[^:]*:\s+(?:cd (\S+) && )?docker compose (?:-p (\S+))?/.exec(text) ?? assert.fail(text);
     this.home = {
-      node: node ?? this.home.node,
+      node: node ?? (this.nodesUp.includes(this.home.node) ? this.home.node : this.pick(this.nodesUp)),
       project: project ?? PROJECT,
       directory: directory ?? SERVER_DIRECTORY,
     };

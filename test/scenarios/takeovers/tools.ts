@@ -51,6 +51,7 @@ export function managerTools(
     json: async (request, signal) => (answerTo(request.path) as never) ?? usual.json(request, signal),
     exists: (path) => {
       const names = below(posix.normalize(path));
+      if (manager.executor.localVolumes.directories.has(posix.resolve(path))) return true;
       return temporary.has(path) || (path.endsWith('/.') ? names.some((name) => name !== '') : names.length > 0);
     },
     temporaryFile: (content) => {

@@ -131,7 +131,8 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
   if (mode?.case !== 'replicated' || mode.value.replicas !== 1n) return undefined;
   const [last, ...others] = byLastUse(tasks);
   const earlier = others.find(({ slot, nodeId }) => slot === last?.slot && nodeId !== last.nodeId);
-  if (last === undefined || earlier === undefined) return undefined;
+  // No volume can be assigned to a removed node. If its machine joins again, it has another id.
+  if (last === undefined || earlier === undefined || tx.get('node', earlier.nodeId) === undefined) return undefined;
   const volumes = localVolumesOf(earlier).filter((volume) => {
     const record = dataRecord(tx, volume);
     const isDecided = record !== undefined && [record.nodeId, ...record.earlierNodeIds].includes(earlier.nodeId);
