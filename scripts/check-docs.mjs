@@ -8,6 +8,8 @@ import { registerHooks } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
 import { fileURLToPath } from 'node:url';
 
+import { transformSync } from 'rolldown/utils';
+
 import { commandsPage, labelProblems, referencePage, unlistedIn } from './reference.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -287,6 +289,14 @@ async function commandTrees() {
   registerHooks({
     resolve: (name, context, next) =>
       next(context.parentURL?.includes('/src/') ? name.replace(/^(\.\.?\/.*)\.js$/, '$1.ts') : name, context),
+    // Node.js only strips types, and the sources also have enums and parameter properties.
+    load: (url, context, next) => {
+      if (!url.endsWith('.ts')) return next(url, context);
+      const path = fileURLToPath(url);
+      const { code, errors } = transformSync(path, readFileSync(path, 'utf8'), { tsconfig: false });
+      if (errors.length > 0) throw errors[0];
+      return { format: 'module', source: code, shortCircuit: true };
+    },
   });
   // That module would take an argument for the directory to write to.
   process.argv.length = 2;

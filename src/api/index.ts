@@ -5,6 +5,7 @@ export * from './attachment-labels.js';
 export * from './codec/index.js';
 export * from './control-route.js';
 export * from './csi.js';
+export * from './denials.js';
 export * from './find-objects.js';
 export { serviceFindingId, SEVERITY_ORDER, type Finding, type FindingCode, type Severity } from './finding.js';
 export {

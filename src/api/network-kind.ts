@@ -59,6 +59,10 @@ export function isIngressNetwork({ spec }: Network): boolean {
 export const MTU_OPTION = 'com.docker.network.driver.mtu';
 const MTU = 1_500;
 
+/** Bytes that VXLAN adds to a packet, by the IP version of the nodes, and those that ESP adds. Source: Docker Engine. */
+export const TUNNEL_BYTES = { 4: 50, 6: 70 } as const;
+export const ENCRYPTION_BYTES = 26;
+
 export function mtuOf({ spec, driverState }: Network): number {
   return Number(driverState?.options[MTU_OPTION] ?? spec?.driverConfig?.options[MTU_OPTION]) || MTU;
 }

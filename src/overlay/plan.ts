@@ -1,4 +1,12 @@
-import { isEncryptedNetwork, isIngressNetwork, mtuOf, VXLAN_IDS_OPTION, type Network } from '../api/index.js';
+import {
+  ENCRYPTION_BYTES,
+  isEncryptedNetwork,
+  isIngressNetwork,
+  mtuOf,
+  TUNNEL_BYTES,
+  VXLAN_IDS_OPTION,
+  type Network,
+} from '../api/index.js';
 import {
   Code,
   formatIp,
@@ -8,10 +16,6 @@ import {
   SwarmError,
   withoutPrefixLength,
 } from '../base/index.js';
-
-/** Bytes that VXLAN adds to a packet, by the IP version of the nodes, and those that ESP adds. Source: Docker Engine. */
-const TUNNEL_BYTES = { 4: 50, 6: 70 } as const;
-const ENCRYPTION_BYTES = 26;
 
 /** Number of letters of the network id in device names, which have at most 15 characters. */
 const ID_LETTERS = 12;

@@ -11,6 +11,7 @@ import {
   type SavedProject,
 } from '../api/index.js';
 import { NEVER, refusal, sleep, type Clock } from '../base/index.js';
+import { troubleOf } from '../features/adoption/model/container-trouble.js';
 import { digestOfValue } from '../features/adoption/model/digests.js';
 import { isDiscarded, pathsToDiscard } from '../features/adoption/model/discarded-files.js';
 import { writtenDirectories } from '../features/adoption/model/written-directories.js';
@@ -40,7 +41,10 @@ export class SimProjects implements ComposeProjects {
   ) {}
 
   inspect(project: string): Promise<ContainerDetails[]> {
-    return this.#call(() => this.compose.containersOf(project).map((one) => detailsOf(one, this.compose.hasRegistry)));
+    const { compose, deps } = this;
+    return this.#call(() =>
+      compose.containersOf(project).map((one) => detailsOf(one, compose.hasRegistry, deps.clock.nowMs())),
+    );
   }
 
   /** Simulated projects have no files of variables. */
@@ -54,7 +58,9 @@ export class SimProjects implements ComposeProjects {
         const { id, name, service, restartPolicy, config } = container;
         const conditions = Object.entries(config.depends_on ?? {}).map(([other, { condition }]) => [other, condition]);
         const dependsOn = Object.fromEntries(conditions) as Record<string, string>;
-        return { id, name, service, restartPolicy, dependsOn, startedAt: stateOf(container).startedAt };
+        const state = stateOf(container);
+        const trouble = troubleOf(state, this.deps.clock.nowMs());
+        return { id, name, service, restartPolicy, dependsOn, startedAt: state.startedAt, trouble };
       });
       return create(SavedProjectSchema, { containers });
     });
@@ -160,14 +166,17 @@ export class SimProjects implements ComposeProjects {
 
 function stateOf(container: ComposeContainer): PlainContainerState {
   const isRestarting = container.state === 'restarting';
-  return { startedAt: isUp(container) ? container.startedAt : '', isStarting: false, isRestarting };
+  const { restartCount = 0, isUnhealthy = false } = container;
+  const startedAt = isUp(container) ? container.startedAt : '';
+  return { startedAt, isStarting: false, isRestarting, restartCount, isUnhealthy: isUnhealthy && isUp(container) };
 }
 
-function detailsOf(container: ComposeContainer, isPulled: boolean): ContainerDetails {
+function detailsOf(container: ComposeContainer, isPulled: boolean, nowMs: number): ContainerDetails {
   const { image, environment = {} } = container.config;
   const variables = Object.entries(environment).map(([name, value]) => [name, digestOfValue(value)] as const);
   return create(ContainerDetailsSchema, {
     container: composeContainerOf(entryOf(container)),
+    trouble: troubleOf(stateOf(container), nowMs),
     image,
     imageId: `sha256:${digestOfValue(image)}`,
     imageDigests: isPulled ? [`${image.replace(/:.*/, '')}@sha256:${digestOfValue(image)}`] : [],

@@ -49,6 +49,10 @@ export interface ComposeContainer {
   state: 'created' | 'running' | 'restarting' | 'exited';
   /** Differs for each start. */
   startedAt: string;
+  /** How often the engine has restarted it since somebody has started it. */
+  restartCount?: number;
+  /** Whether its health check fails. */
+  isUnhealthy?: boolean;
 }
 
 /** What the programs in Compose's containers do. */
@@ -171,6 +175,7 @@ export class SimCompose {
     if (this.#isOff) return;
     container.state = 'running';
     container.startedAt = new Date(this.clock.nowMs()).toISOString();
+    container.restartCount = by === 'restart' ? (container.restartCount ?? 0) + 1 : 0;
     this.script.onStart?.(container, by);
     if (this.script.crashes?.(container) === true) this.#crashSoon(container);
     else this.volumes.startUser(container.name);

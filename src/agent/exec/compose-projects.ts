@@ -15,6 +15,8 @@ export interface PlainContainerState {
   readonly isUnhealthy?: boolean;
   /** Whether it has ended, and waits for its restart policy. It still has the time of its last start. */
   readonly isRestarting?: boolean;
+  /** How often the engine has restarted it since somebody has started it. */
+  readonly restartCount?: number;
   /** The exit code of its last run. */
   readonly exitCode?: number;
 }

@@ -15,13 +15,13 @@ export const CONFLICT_WORDS = {
   project: {
     name: "the project's version",
     happened: 'was not updated',
-    cause: 'because its content comes from a service',
-    take: "to take the project's version",
+    cause: 'because it was changed on its node',
+    take: "only to replace it by the project's version",
   },
   deletion: {
     name: "the project's deletion",
     happened: 'was not removed',
-    cause: 'because its content comes from a service',
+    cause: 'because it was changed on its node',
     take: 'to remove it',
   },
 } as const;

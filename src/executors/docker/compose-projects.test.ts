@@ -22,7 +22,8 @@ function begin(answers: Record<string, object> = {}, lists: Record<string, Entry
   };
   const labelled = async (path: string, label: string) =>
     (lists[path] ?? []).filter(({ Labels }) => Object.entries(Labels).some((pair) => pair.join('=') === label));
-  const engine = { call, callIfPresent: call, labelled, find: async (path: string) => answers[path] };
+  const clock = { nowMs: () => 0 };
+  const engine = { clock, call, callIfPresent: call, labelled, find: async (path: string) => answers[path] };
   return { projects: new EngineProjects(engine as unknown as Engine, {} as AsideVolumes), changes };
 }
 

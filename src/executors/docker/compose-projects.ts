@@ -18,6 +18,7 @@ import {
   type SavedProject,
 } from '../../api/index.js';
 import { argv, commandLine, cutAt, refusal } from '../../base/index.js';
+import { troubleOf } from '../../features/adoption/model/container-trouble.js';
 import { digestOfFiles, digestOfValue } from '../../features/adoption/model/digests.js';
 import { ADOPTED_DIRECTORY, DIRECTORY_LABEL } from '../../features/data/model/index.js';
 import {
@@ -96,7 +97,9 @@ export class EngineProjects implements ComposeProjects {
       const pairs = entries.map((entry) => entry.split(':'));
       const dependsOn = Object.fromEntries(pairs.map(([other = '', condition = '']) => [other, condition]));
       const restart = { restartPolicy: Name || 'no', restartAttempts: MaximumRetryCount };
-      return { id, name, service, dependsOn, startedAt: stateIn(inspected).startedAt, ...restart };
+      const state = stateIn(inspected);
+      const trouble = troubleOf(state, this.engine.clock.nowMs());
+      return { id, name, service, dependsOn, startedAt: state.startedAt, trouble, ...restart };
     });
     return create(SavedProjectSchema, { containers, networkIds: networks.map(({ Id }) => Id) });
   }
@@ -179,9 +182,11 @@ export class EngineProjects implements ComposeProjects {
     // The containerd image store may have lost an image whose tag has moved. The image with that tag is the best guess.
     const imageConfig = (image ?? tagged)?.Config;
     const variables = (Config.Env ?? []).filter((entry) => entry.includes('='));
+    const trouble = troubleOf(stateIn(inspected), this.engine.clock.nowMs());
     const commandOf = (settings?: Settings | null) => [settings?.Entrypoint ?? [], settings?.Cmd ?? []];
     return create(ContainerDetailsSchema, {
       container,
+      trouble,
       composeFiles: await this.#composeFiles(container, inspected),
       image: Config.Image,
       imageId: image?.Id ?? '',
@@ -229,13 +234,15 @@ export async function projectContainers(engine: Engine, project: string, signal:
   return all.flatMap((entry) => composeContainerOf(entry) ?? []);
 }
 
-function stateIn({ State: { Status, StartedAt = '', Health, ExitCode } }: ContainerInspect): PlainContainerState {
+function stateIn({ State, RestartCount = 0 }: ContainerInspect): PlainContainerState {
+  const { Status, StartedAt = '', Health, ExitCode } = State;
   const isRunning = isContainerRunning({ State: Status });
   return {
     startedAt: isRunning ? StartedAt : '',
     isStarting: isRunning && Health?.Status === 'starting',
     isUnhealthy: isRunning && Health?.Status === 'unhealthy',
     isRestarting: Status === 'restarting',
+    restartCount: RestartCount,
     exitCode: ExitCode,
   };
 }

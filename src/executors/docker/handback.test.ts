@@ -130,6 +130,13 @@ it("sets a folder's earlier files aside, and gives it those of the volume", asyn
   expect(volumeFiles()).toEqual({ [ASIDE]: EARLIER });
 });
 
+it('leaves no list of sent files in the folder', async () => {
+  const { folder, pathOf, run } = begin();
+  write(pathOf(VOLUME), { '.swarmkit-sent': '{}' });
+  await run();
+  expect(read(folder)).toEqual(CURRENT);
+});
+
 it("sets the earlier files of Compose's volume aside, and keeps the stack's volume", async () => {
   const { pathOf, run, volumeFiles } = begin();
   write(pathOf('shop_files'), EARLIER);

@@ -1,12 +1,13 @@
-import { mkdir, readFile, stat } from 'node:fs/promises';
+import { mkdir, readFile, rm, stat } from 'node:fs/promises';
 import { posix } from 'node:path';
 
 import type { LocalVolumes } from '../../agent/exec/index.js';
 import type { ComposeContainer, Delivery, HandbackOrder, Placeholder } from '../../api/index.js';
-import { argv, commandLine, humanSize, refusal, SECOND_MS } from '../../base/index.js';
+import { argv, commandLine, errorText, humanSize, refusal, SECOND_MS } from '../../base/index.js';
 import { removeUnused } from '../../features/data/agent/volume-swap.js';
 import { asideName, oldCopyLabels } from '../../features/data/model/index.js';
 import { VARIABLES_BYTES_MAX } from '../../features/variables/model/variables.js';
+import { SENT_LIST } from '../../platform/project-folders/sent-list.js';
 import { projectContainers } from './compose-projects.js';
 import { containerPath, type Engine } from './engine.js';
 import { setAside, type AsideVolumes } from './own-files.js';
@@ -49,9 +50,20 @@ export async function handBack(request: HandbackOrder, deps: HandbackDeps): Prom
   }
   for (const delivery of request.deliveries) {
     if (!delivery.isInPlace) asides.push(...(await deliver(delivery, request, deps)));
-    if (delivery.to.case === 'directory') await removeUnused(delivery.volume, deps.volumes, deps.signal);
+    if (delivery.to.case !== 'directory') continue;
+    await removeUnused(delivery.volume, deps.volumes, deps.signal);
+    await removeSentList(delivery.to.value, deps.engine);
   }
   return asides;
+}
+
+/** Only deployments need the list of sent files. The versions that conflicts have kept aside are the user's, and stay. */
+async function removeSentList(directory: string, engine: Engine): Promise<void> {
+  const local = await engine.localPath(directory);
+  if (local === undefined) return;
+  await rm(posix.join(local, SENT_LIST), { force: true }).catch((error: unknown) =>
+    engine.log.debug({ directory, error: errorText(error) }, 'cannot remove the list of sent files'),
+  );
 }
 
 /** Reads a project's env file on this node. The result is empty if there is no such file. */

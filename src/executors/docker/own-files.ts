@@ -3,10 +3,12 @@ import { pipeline } from 'node:stream/promises';
 
 import type { ContainerAside, LocalVolumes } from '../../agent/exec/index.js';
 import { create, OwnFilesSchema, type ContainerDetails } from '../../api/index.js';
-import { argv, commandLine, errorText, humanSize, NEVER, refusal } from '../../base/index.js';
-import { isDiscarded, pathsToDiscard, type SizedFile } from '../../features/adoption/model/discarded-files.js';
+import { argv, commandLine, errorText, humanSize, isSwarmError, NEVER, refusal } from '../../base/index.js';
+import { isDiscarded, pathsToDiscard, totalOf, type SizedFile } from '../../features/adoption/model/discarded-files.js';
 import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../features/adoption/model/own-files.js';
 import {
+  firstFilesOf,
+  isBelowMount,
   isDispensable,
   writtenDirectories,
   writtenPaths,
@@ -54,15 +56,20 @@ interface Container extends LoggingContainer, Pick<ContainerInspect, 'Name' | 'S
   readonly Mounts?: readonly { readonly Destination: string }[] | null;
 }
 
-/** For a plan: where a container has files outside its mounts, and how large they and its log are. */
+/**
+ * For a plan: where a container has files outside its mounts, and how large they and its log are. The container runs, so
+ * the engine may fail to tell: with the containerd image store, it gives up if a file vanishes while it counts.
+ */
 export async function describeOwnFiles(
   engine: Engine,
   id: string,
   signal: AbortSignal,
-): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'ownFiles'>> {
+): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'writtenFiles' | 'ownFiles'>> {
   const container = await findIntact(engine, id, signal);
-  if (container === undefined) return { writtenDirectories: [], ownFiles: create(OwnFilesSchema) };
-  const written = writtenPaths(await changesOf(engine, id, signal), targetsOf(container));
+  if (container === undefined) return { writtenDirectories: [], writtenFiles: [], ownFiles: create(OwnFilesSchema) };
+  const targets = targetsOf(container);
+  const changes = await changesOf(engine, id, signal).catch(unknownAfter(signal));
+  const written = writtenPaths(changes ?? [], targets).filter(({ path }) => !isBelowMount(path, targets));
   const files: string[] = [];
   let lookups = 0;
   for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
@@ -70,20 +77,24 @@ export async function describeOwnFiles(
     const mayBeDirectory = kind === 'modified' && lookups++ < LOOKUPS_MAX;
     if (!mayBeDirectory || (await statOf(engine, id, path, signal))?.isDirectory !== true) files.push(path);
   }
-  const filesBytes = await filesSize(engine, id, signal);
+  const toldBytes = await filesSize(engine, id, signal);
+  const isMeasurable = changes !== undefined && written.length <= MEASURED_FILES_MAX;
+  const needsMeasuring = toldBytes === undefined || toldBytes > LARGE_BYTES;
   const measured: SizedFile[] = [];
-  for (const { path } of filesBytes > LARGE_BYTES && written.length <= MEASURED_FILES_MAX ? written : []) {
+  for (const { path } of isMeasurable && needsMeasuring ? written : []) {
     const stat = await statOf(engine, id, path, signal);
     if (stat?.isDirectory === false) measured.push({ path, bytes: stat.bytes });
   }
   const ownFiles = create(OwnFilesSchema, {
-    filesBytes,
+    filesBytes: toldBytes ?? totalOf(measured),
+    isSizeUnknown: toldBytes === undefined && !isMeasurable,
+    isListUnknown: changes === undefined,
     keepsSmallFiles: true,
     discardablePaths: [...pathsToDiscard(measured)],
     logBytes: await logSize(engine, container, signal),
     freeBytes: await freeSpace(engine),
   });
-  return { writtenDirectories: writtenDirectories(files), ownFiles };
+  return { writtenDirectories: writtenDirectories(files), writtenFiles: firstFilesOf(files), ownFiles };
 }
 
 /**
@@ -114,10 +125,9 @@ async function copy(container: Container, aside: ContainerAside, deps: AsideDeps
   const { id, volume, labels, discardsFiles, discardsLog } = aside;
   const changes = await changesOf(engine, id, signal);
   const hasFiles = writtenPaths(changes, targetsOf(container)).length > 0;
-  const filesBytes = Math.min(
-    hasFiles ? await filesSize(engine, id, signal) : 0,
-    discardsFiles ? LARGE_BYTES : Infinity,
-  );
+  const toldBytes = hasFiles ? await filesSize(engine, id, signal) : 0;
+  const allBytes = toldBytes ?? totalOf(await measureFiles(id, changes, deps));
+  const filesBytes = Math.min(allBytes, discardsFiles ? LARGE_BYTES : Infinity);
   // The leader keeps trying, so a full disk must be found without reading a large log.
   await checkSpace(engine, filesBytes + (discardsLog ? 0 : await logSize(engine, container, signal)));
   const readLog = () => logText(engine, container, discardsLog ? LAST_LOG_LINES : 'all', signal);
@@ -213,10 +223,22 @@ async function changesOf(engine: Engine, id: string, signal: AbortSignal): Promi
   return (changes ?? []).map(({ Path, Kind }) => ({ path: Path, kind: CHANGE_KINDS[Kind] ?? 'modified' }));
 }
 
-async function filesSize(engine: Engine, id: string, signal: AbortSignal): Promise<number> {
+/** Undefined if the engine cannot tell. */
+async function filesSize(engine: Engine, id: string, signal: AbortSignal): Promise<number | undefined> {
   const request = { method: 'GET', path: `${containerPath(id)}/json`, query: { size: true } } as const;
-  const { SizeRw = 0 } = await engine.call<{ readonly SizeRw?: number }>(request, signal);
-  return Math.max(0, SizeRw);
+  const answer = await engine.call<{ readonly SizeRw?: number }>(request, signal).catch(unknownAfter(signal));
+  if (answer === undefined) return undefined;
+  // With a storage driver, the engine answers -1 if it has failed to count.
+  const { SizeRw = 0 } = answer;
+  return SizeRw < 0 ? undefined : SizeRw;
+}
+
+/** For `catch`: undefined after an error of the engine. */
+function unknownAfter(signal: AbortSignal): (error: unknown) => undefined {
+  return (error) => {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return undefined;
+  };
 }
 
 /** Undefined if the engine cannot tell. */

@@ -47,6 +47,27 @@ describe('a network', () => {
     expect(said([(await f.control.getNetwork({ networkId: 'n1' }, CALL)).network])).toEqual([undefined]);
   });
 
+  it.each([
+    ['1400.5', {}, 'from 118 to 65585'],
+    ['100', {}, 'from 118 to 65585'],
+    ['70000', {}, 'from 118 to 65585'],
+    ['143', { encrypted: '' }, 'from 144 to 65611'],
+  ])('is refused the MTU %s with %j, with the range that works', async (mtu, more, range) => {
+    const options = { 'com.docker.network.driver.mtu': mtu, ...more };
+    await expect(created(fixture(), { driverConfig: { name: 'overlay', options } })).rejects.toThrow(range);
+  });
+
+  it.each([
+    ['overlay', '118'],
+    ['overlay', '0'],
+    ['bridge', '100'],
+  ])('of the driver %s may have the MTU %s', async (name, mtu) => {
+    const options = { 'com.docker.network.driver.mtu': mtu };
+    expect((await created(fixture(), { driverConfig: { name, options } })).spec?.driverConfig).toMatchObject({
+      options,
+    });
+  });
+
   it('needs a spec', async () => {
     expect(await failure(fixture().control.createNetwork({}, CALL))).toEqual({
       code: Code.INVALID_ARGUMENT,

@@ -20,7 +20,7 @@ import { admitNetworkSpec } from './admission.js';
 import { commit, required, written, type ChangeContext, type ControlContext, type Handlers } from './deps.js';
 import { alreadyExists, missing } from './errors.js';
 import { commonChecks, commonChoices, firstChoice, passing } from './filters.js';
-import { validateNetworkSpec } from './validate-network.js';
+import { validateMtu, validateNetworkSpec } from './validate-network.js';
 
 export function networkHandlers(
   control: ControlContext,
@@ -80,6 +80,7 @@ function changingHandlers(control: ControlContext): Handlers<'createNetwork' | '
 export function createNetwork(tx: WriteTransaction, { random }: ChangeContext, spec: NetworkSpec | undefined): Network {
   validateNetworkSpec(spec);
   const network = create(NetworkSchema, { id: newId(random), spec: admitNetworkSpec(tx, spec) });
+  validateMtu(network);
   const present = spec.ingress ? tx.find('network', by.all()).find(isIngressNetwork) : undefined;
   if (present !== undefined) throw alreadyExists(`ingress network (${present.id}) is already present`);
   checkName(tx, spec.annotations?.name ?? '');

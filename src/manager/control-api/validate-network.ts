@@ -1,12 +1,18 @@
 import {
+  ENCRYPTION_BYTES,
   isDefaultIpamDriver,
+  isEncryptedNetwork,
+  MTU_OPTION,
+  mtuOf,
   networkDriverScope,
   NetworkSpecSchema,
   NO_NETWORK_PLUGINS,
   OVERLAY_DRIVER,
   PREDEFINED_NETWORK_LABEL,
+  TUNNEL_BYTES,
   type Driver,
   type IPAMConfig,
+  type Network,
   type NetworkSpec,
 } from '../../api/index.js';
 import {
@@ -22,6 +28,10 @@ import {
 import { missing, unimplemented } from './errors.js';
 import { checkKnownValues } from './known-values.js';
 import { validateAnnotations } from './validate-annotations.js';
+
+/** The MTUs that Linux allows for a container's interface. */
+const DEVICE_MTU_MIN = 68;
+const DEVICE_MTU_MAX = 65_535;
 
 /** Checks a network's spec without looking at the cluster. Clients match on these texts. */
 export function validateNetworkSpec(spec: NetworkSpec | undefined): asserts spec is NetworkSpec {
@@ -43,6 +53,21 @@ export function validateNetworkSpec(spec: NetworkSpec | undefined): asserts spec
   if (spec.ipam === undefined) return;
   validateDriver(spec.ipam.driver, isDefaultIpamDriver, 'leave out the IPAM driver to use the default one');
   for (const config of spec.ipam.configs) validateIpamConfig(config);
+}
+
+/** Refuses an MTU for a new overlay network with which no node could create the interfaces of its tasks. */
+export function validateMtu(network: Network): void {
+  const driver = network.spec?.driverConfig;
+  if (networkDriverScope(driver) !== 'global') return;
+  const overhead = TUNNEL_BYTES[4] + (isEncryptedNetwork(network) ? ENCRYPTION_BYTES : 0);
+  const least = DEVICE_MTU_MIN + overhead;
+  const most = DEVICE_MTU_MAX + overhead;
+  const mtu = mtuOf(network);
+  if (Number.isInteger(mtu) && mtu >= least && mtu <= most) return;
+  const allowed = `a whole number from ${least} to ${most}`;
+  throw invalid(
+    `option ${MTU_OPTION}: ${mtu} is not allowed; write the MTU of the links between the nodes, ${allowed}`,
+  );
 }
 
 /** No driver means the default one. A named driver must be known, as there are no driver plugins. */

@@ -8,7 +8,7 @@ import {
   timestampFromMs,
   type Deployment,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, oneLine, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, ignoreMissing, oneLine, SwarmError } from '../../../base/index.js';
 import { readTakeover } from '../../../features/adoption/client/takeovers.js';
 import { isLatest } from '../../../features/adoption/model/takeovers.js';
 import { followingRecord, readDeployments } from '../../../features/deployments/client/index.js';
@@ -197,8 +197,11 @@ async function follow(session: Session, name: string): Promise<void> {
   const last = deployments.at(-1);
   if (takeover !== undefined && isLatest(takeover, deployments)) return followAdoption(session, name);
   if (last === undefined) {
-    await readStack(session, name);
-    const text = `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;
+    const stack = await readStack(session, name).catch(ignoreMissing);
+    const text =
+      stack === undefined
+        ? `stack ${name} not found: no deployment or takeover has begun; if you have interrupted one, run it again`
+        : `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;
     throw new SwarmError(Code.NOT_FOUND, text);
   }
   const since = `began ${ago(last.startedAt, session.clock.nowMs())}`;

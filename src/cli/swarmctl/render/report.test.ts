@@ -40,6 +40,15 @@ function screen(output: string): readonly string[] {
 }
 
 describe('in a pipe', () => {
+  test('a step that is done again gets a second line only after a problem', async () => {
+    const { terminal, report } = setUp();
+    for (const problem of ['', '', 'its task has failed']) {
+      await report.step({ label: 'db', state: 'running', problem });
+      await report.step({ label: 'db', state: 'done', detail: 'running' });
+    }
+    expect(terminal.err.match(/[✔>]/g)).toEqual(['✔', '>', '✔']);
+  });
+
   test('a loss is shown at once and only once, with its remedy', async () => {
     const { terminal, report } = setUp();
     const remedy = { remedy: 'to return to it', remedyCommand: 'swarmctl data restore pg --undo' };

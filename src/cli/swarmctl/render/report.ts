@@ -102,10 +102,15 @@ export class Reporter {
       const before = this.#steps.get(key);
       const startMs = before?.startMs ?? (step.state === 'running' ? nowMs : undefined);
       const endMs = hasEnded(step) ? (before?.endMs ?? nowMs) : undefined;
-      const timed = { ...step, startMs, endMs, lastProblem: step.problem || before?.lastProblem };
+      const isDone = step.state === 'done';
+      const earlierDetail = step.problem || step.state === 'failed' ? undefined : before?.doneDetail;
+      const doneDetail = isDone ? (step.detail ?? '') : earlierDetail;
+      const timed = { ...step, startMs, endMs, doneDetail, lastProblem: step.problem || before?.lastProblem };
       this.#steps.set(key, timed);
       const hasNewProblem = timed.lastProblem !== before?.lastProblem;
-      const hasJustEnded = step.state !== before?.state && isWorthLine(timed, SILENCE_MS);
+      // A service may count as working again for a moment after it was done.
+      const isRepeated = isDone && doneDetail === earlierDetail;
+      const hasJustEnded = step.state !== before?.state && !isRepeated && isWorthLine(timed, SILENCE_MS);
       if (hasEnded(step) ? hasJustEnded : hasNewProblem) news.push(timed);
     }
     if (this.#isLive) return this.#draw();

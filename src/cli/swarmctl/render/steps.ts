@@ -21,6 +21,8 @@ export interface TimedStep extends Step {
   readonly startMs: number | undefined;
   readonly endMs: number | undefined;
   readonly lastProblem: string | undefined;
+  /** The detail with which it was last done, unless it has had a problem since. */
+  readonly doneDetail?: string | undefined;
 }
 
 const MARKS = { failed: '✘', running: '>', waiting: '·', done: '✔' } as const;

@@ -14,6 +14,8 @@ const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
 
 export const CONTINUES = 'the swarm ends the takeover by itself, and starts Compose again if it fails';
 
+const UNLESS_BEGUN = "if it had not begun, Compose's containers were not touched";
+
 /** Shows a takeover until the stack or Compose runs. Throws unless it is the stack. */
 export async function followAdoption(session: Session, stack: string): Promise<void> {
   const { report } = session;
@@ -26,7 +28,7 @@ export async function followAdoption(session: Session, stack: string): Promise<v
     if (isTold) await report.result(`${stack} has not come up: removing it, and starting Compose's containers again`);
   };
   const takeover = await followTakeover(session, stack, show).catch((error: unknown) => {
-    explainContinuation(session, stack);
+    explainContinuation(session, stack, true);
     throw error;
   });
   const { state, deployment, trouble, reason } = takeover;
@@ -75,8 +77,9 @@ export async function awaitEarlierTakeover(session: Session, stack: string): Pro
   await session.report.failure(new Failure(`it has failed: ${ended.reason}`, await aftermathOf(session, stack, ended)));
 }
 
-export function explainContinuation({ report }: Session, stack: string): undefined {
-  report.explain({ interruption: 'stopped waiting', standing: [CONTINUES], next: toFollow(stack) });
+export function explainContinuation({ report }: Session, stack: string, hasBegun = false): undefined {
+  const standing = hasBegun ? [CONTINUES] : [CONTINUES, UNLESS_BEGUN];
+  report.explain({ interruption: 'stopped waiting', standing, next: toFollow(stack) });
 }
 
 export function toFollow(stack: string): Advice {

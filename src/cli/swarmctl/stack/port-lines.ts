@@ -8,16 +8,24 @@ import {
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../../features/connection.js';
+import { privatePortsOf } from '../../../features/ports/model/index.js';
 import { isLive } from '../../../specs/replicas.js';
 
-/** One line for each published port. A port in host mode answers only where its tasks run, so its line names those nodes. */
+/**
+ * One line for each published port. A port in host mode or on one address answers only where its tasks run, so its line
+ * names those nodes.
+ */
 export async function portLines(connection: Connection, services: readonly Service[]): Promise<readonly string[]> {
   const lines: string[] = [];
   for (const service of services) {
-    const ports = (service.endpoint?.ports ?? []).filter(({ publishedPort }) => publishedPort !== 0);
+    const ports = [
+      ...(service.endpoint?.ports ?? []).map((port) => ({ ...port, address: '' })),
+      ...privatePortsOf(service.spec?.task).map((port) => ({ ...port, publishMode: PortConfig_PublishMode.HOST })),
+    ].filter(({ publishedPort }) => publishedPort !== 0);
     const nodes = ports.some(isOnHost) ? await withRetries(connection, () => nodesOf(connection, service)) : [];
     for (const port of ports) {
-      const published = `${port.publishedPort}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
+      const host = port.address.includes(':') ? `[${port.address}]` : port.address;
+      const published = `${host && `${host}:`}${port.publishedPort}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
       const where = isOnHost(port) ? ` (on ${listOf(nodes) || 'no node'})` : '';
       lines.push(`  port ${published} -> ${nameOf(service)}:${port.targetPort}${where}`);
     }
@@ -25,7 +33,7 @@ export async function portLines(connection: Connection, services: readonly Servi
   return lines.sort();
 }
 
-function isOnHost({ publishMode }: PortConfig): boolean {
+function isOnHost({ publishMode }: Pick<PortConfig, 'publishMode'>): boolean {
   return publishMode === PortConfig_PublishMode.HOST;
 }
 

@@ -6,6 +6,7 @@ import { refusalOf } from '../../../features/deployments/manager/index.js';
 import { refusalLines } from '../../../features/explain/manager/plan-text.js';
 import { deployPlanJson } from '../pages/plan-json.js';
 import type { Session } from '../session.js';
+import { deniedFailure } from './denials.js';
 import { briefWarnings, planSummary } from './plan-summary.js';
 
 /** What changes from one deployment to the next while the project keeps its shape. */
@@ -48,7 +49,7 @@ export async function showPlan(
     const warnings = steps.flatMap((step) => warningsOf(step).map((text) => ({ name: step.name, text })));
     for (const warning of briefWarnings(stack, warnings)) report.printWarning(warning);
   }
-  const refusal = refusalOf({ ...plan, steps });
+  const refusal = deniedFailure(stack, { ...plan, steps }) ?? refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
   await report.warnOfLosses(steps.flatMap(({ losses }) => losses));
 }

@@ -1,7 +1,10 @@
-import { Takeover_State, type Takeover } from '../../../api/index.js';
-import { commandLine, listOf, oneLine, shellWord } from '../../../base/index.js';
+import { ContainerTrouble, Takeover_State, type Takeover } from '../../../api/index.js';
+import { commandLine, listOf, oneLine } from '../../../base/index.js';
 import { fileFlags } from '../../../features/adoption/client/compose-start.js';
+import { diagnosisCommand, TROUBLE_PHRASES } from '../../../features/adoption/model/container-trouble.js';
 import { projectOf } from '../../../features/adoption/model/takeovers.js';
+
+const { NO_TROUBLE, UNHEALTHY } = ContainerTrouble;
 
 /** After a failure: whether Compose runs, and what the user has to do if it does not. */
 export function composeLines(takeover: Takeover, hostname: string): readonly string[] {
@@ -23,7 +26,10 @@ function containerLines(takeover: Takeover, hostname: string): readonly string[]
   if (state === Takeover_State.REVERTING)
     return [`${project} is DOWN, and the swarm keeps trying to start it: ${trouble}`];
   const lines = Object.entries(resumption?.failing ?? {})
-    .map(([name, fault]) => `${name} ${fault}: see why with docker logs ${shellWord(name)} on ${hostname}`)
+    .map(([name, fault]) => {
+      const command = diagnosisCommand(name, fault === TROUBLE_PHRASES[UNHEALTHY]);
+      return `${name} ${fault}: see why with ${command} on ${hostname}`;
+    })
     .sort();
   if (missing.length > 0) lines.push(`the swarm could not find ${listOf(missing)} to start`);
   if (lines.length > 0) {
@@ -35,5 +41,10 @@ function containerLines(takeover: Takeover, hostname: string): readonly string[]
   if (!hasRun) return [`${containers} are stopped, as before`];
   // An older node does not watch them, and an older leader does not store what the node has seen.
   if (resumption === undefined) return [`${containers} were started again: check them with docker ps on ${hostname}`];
-  return [`${containers} run again`];
+  const asBefore = (saved?.containers ?? []).flatMap(({ name, trouble: before }) =>
+    before === NO_TROUBLE
+      ? []
+      : `${name} was ${before === UNHEALTHY ? 'unhealthy' : 'restarting'} before the takeover too`,
+  );
+  return [`${containers} run again`, ...asBefore];
 }

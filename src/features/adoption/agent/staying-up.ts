@@ -1,8 +1,9 @@
 import type { ComposeProjects, PlainContainerState } from '../../../agent/exec/index.js';
-import { MINUTE_MS, pollUntil, SECOND_MS, type Clock } from '../../../base/index.js';
+import { ContainerTrouble, type SavedProject_Container } from '../../../api/index.js';
+import { MINUTE_MS, pollUntil, type Clock } from '../../../base/index.js';
+import { TROUBLE_PHRASES, UP_MS } from '../model/container-trouble.js';
 
-/** A container counts as up when it has run for this long. Source: Docker's restart policies. */
-const UP_MS = 10 * SECOND_MS;
+const { UNHEALTHY, RESTARTING } = ContainerTrouble;
 
 /**
  * How long the containers are watched at most. An application may restart a few times until its database answers, and a
@@ -26,9 +27,10 @@ interface Run {
 /**
  * Watches containers that have just been started, until all those that have not exited are up at the same time, or
  * until the time limit. Returns a text about what is wrong for each container that is not up, by the container's name.
+ * The trouble that a container had before the takeover does not count.
  */
 export async function watchStartedContainers(
-  containers: readonly { readonly id: string; readonly name: string }[],
+  containers: readonly Pick<SavedProject_Container, 'id' | 'name' | 'trouble'>[],
   { projects, clock, signal }: WatchDeps,
 ): Promise<Record<string, string>> {
   const runs = new Map<string, Run>();
@@ -36,13 +38,13 @@ export async function watchStartedContainers(
   const poll = async (): Promise<true | undefined> => {
     let isSettled = true;
     failing.clear();
-    for (const { id, name } of containers) {
+    for (const { id, name, trouble } of containers) {
       const state = await projects.stateOf(id, signal);
       const startedAt = state?.startedAt ?? '';
       const earlier = runs.get(id);
       const run = earlier?.startedAt === startedAt ? earlier : { startedAt, sinceMs: clock.monotonicMs() };
       runs.set(id, run);
-      const fault = faultOf(state, clock.monotonicMs() - run.sinceMs);
+      const fault = faultOf(state, clock.monotonicMs() - run.sinceMs, trouble);
       if (fault === undefined) continue;
       failing.set(name, fault);
       const mayRecover = startedAt !== '';
@@ -54,10 +56,16 @@ export async function watchStartedContainers(
   return Object.fromEntries(failing);
 }
 
-function faultOf(state: PlainContainerState | undefined, runningMs: number): string | undefined {
+function faultOf(
+  state: PlainContainerState | undefined,
+  runningMs: number,
+  before: ContainerTrouble,
+): string | undefined {
   if (state === undefined) return 'was removed';
+  if (before === RESTARTING) return undefined;
   if (state.startedAt === '') return state.exitCode ? `has exited with code ${state.exitCode}` : 'has exited';
-  if (state.isRestarting === true || runningMs < UP_MS) return 'keeps restarting';
-  if (state.isUnhealthy === true) return 'is unhealthy';
+  if (state.isRestarting === true || runningMs < UP_MS) return TROUBLE_PHRASES[RESTARTING];
+  if (before === UNHEALTHY) return undefined;
+  if (state.isUnhealthy === true) return TROUBLE_PHRASES[UNHEALTHY];
   return state.isStarting ? 'has not passed its health check yet' : undefined;
 }

@@ -55,7 +55,7 @@ function largestEntries(
   });
 }
 
-function totalOf(files: readonly SizedFile[]): number {
+export function totalOf(files: readonly SizedFile[]): number {
   return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 

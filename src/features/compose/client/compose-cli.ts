@@ -285,6 +285,19 @@ export class ComposeCli {
   }
 
   /**
+   * The paths of this machine that a service of any profile mounts writable. Empty if Compose cannot read all profiles,
+   * as when one of them lacks a variable.
+   */
+  async writableSources(): Promise<readonly string[]> {
+    const { code, out } = await this.#run(['--profile=*', 'config', '--format=json']);
+    if (code !== 0) return [];
+    const { services } = JSON.parse(out.replaceAll('$$', '$')) as Project;
+    return Object.values(this.#withOneProjectPath(services))
+      .flatMap(({ volumes = [] }) => volumes)
+      .flatMap(({ type, source, read_only }) => (type === 'bind' && read_only !== true ? (source ?? []) : []));
+  }
+
+  /**
    * Finds the bind mounts whose sources are written relative to the project or to `~`. Returns their written form, such
    * as `../shared`, by absolute path.
    */

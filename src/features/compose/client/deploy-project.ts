@@ -33,6 +33,7 @@ import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } f
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
 import { membersOf } from '../model/project.js';
+import { Remarks } from '../model/remarks.js';
 import { stackText, withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
@@ -50,7 +51,7 @@ import {
 } from './images.js';
 import { machineLogins } from './machine-logins.js';
 import { claimsByNode } from './node-data.js';
-import { prepare, type Prepared } from './prepare.js';
+import { prepare, refuseObstacles, type Prepared } from './prepare.js';
 import { bindFolders } from './project-folders.js';
 import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
@@ -234,15 +235,20 @@ async function agreeOn(
   return { planned, claims: claimsByNode(translated) };
 }
 
-/** For a first deployment, reports where each volume's data come from, and what a takeover changes. */
+/**
+ * For a first deployment, reports where each volume's data come from, and what a takeover changes. It refuses a takeover
+ * that cannot succeed with the containers as they are.
+ */
 async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items: readonly StackItem[]): Promise<void> {
   const { report, docker } = deps;
   const { project, deployTarget, opened, folders, directories, flags } = prepared;
   if (containersOfStack(project.name, deployTarget).length > 0) return;
   if (opened.takeover !== undefined) {
     const { found, matches } = opened.takeover;
-    const differences = await compareWithCompose(deps, prepared, matches, items);
+    const remarks = new Remarks();
+    const differences = await compareWithCompose(deps, prepared, matches, items, remarks);
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
+    await refuseObstacles(deps, project.name, remarks);
     const { hostname } = found.node;
     const lines = leftBehindLines(matches, hostname, flags.largeFiles);
     await report({ kind: 'left-behind', lines, losses: discardLosses(matches, hostname, flags.largeFiles) });

@@ -42,6 +42,10 @@ const KEY = { ...emptyEntry('', 'file'), isPlain: true, size: 4, read: () => Buf
 let world: TestWorld;
 let project: object;
 let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
+/** What the project has instead if all its profiles are selected. */
+let allProfiles: object;
+/** The files of the checkout, by the path that is mounted. */
+let trees: Record<string, (typeof KEY)[]>;
 let details: Details[];
 let assigned: string[];
 let compare: (request: CompareProjectRequest) => Promise<object>;
@@ -108,6 +112,8 @@ beforeEach(async () => {
   for (const name of Object.keys(nodes)) await world.put('node', workerNode(name, name));
   write(DB);
   earlier = [];
+  allProfiles = {};
+  trees = {};
   olderDigests = [];
   compare = async () => ({});
   world.terminal.readFile = async () => KEY.read();
@@ -138,14 +144,14 @@ beforeEach(async () => {
         args[0] === 'context'
           ? 'unix:///s'
           : args.includes('config')
-            ? JSON.stringify({ name: 'shop', ...project })
+            ? JSON.stringify({ name: 'shop', ...project, ...(args.includes('--profile=*') && allProfiles) })
             : '';
       return { code: 0, out, err: '' };
     },
     temporaryFile: () => '/lent',
-    exists: (path) => /\/(key|compose(\.prod)?\.yaml)$/.test(path),
-    treeAt: (path) => (path.endsWith('/key') ? [KEY] : []),
-    filesAt: (path) => (path.endsWith('/key') ? [KEY] : undefined),
+    exists: (path) => path in trees || /\/(key|compose(\.prod)?\.yaml)$/.test(path),
+    treeAt: (path) => trees[path] ?? (path.endsWith('/key') ? [KEY] : []),
+    filesAt: (path) => trees[path] ?? (path.endsWith('/key') ? [KEY] : undefined),
     trackedIn: () => undefined,
     ignoredIn: () => new Set(),
     deletedIn: () => new Set(),
@@ -413,6 +419,85 @@ describe('--adopt', () => {
     arrange();
     expect(await deploy(`--adopt${value}`)).toMatchObject({ code: 1, err: expect.stringContaining(text) });
     expect(assigned).toEqual([]);
+  });
+});
+
+describe("the server's files", () => {
+  const fileOf = (path: string, text: string) => ({ ...KEY, path, size: text.length, read: () => Buffer.from(text) });
+  const digestOf = (files: (typeof KEY)[]) => digestOfFiles(() => files) ?? '';
+  const MOUNT = { type: 'bind', source: '/home/web', target: '/web', bind: { create_host_path: true } };
+  const READING = { ...DB, volumes: [...DB.volumes, { ...MOUNT, read_only: true }] };
+  const from = (value: string, path = './web') => ({ 'x-swarmkit-folders': { [path]: { from: value } } });
+  const told = async (flags = '') => (await deploy(`--file compose.yaml ${flags}`)).err.replaceAll(/\s+/g, ' ');
+
+  /** The container reads a folder that has the same files as the checkout's. */
+  function readsSame(...files: (typeof KEY)[]): void {
+    trees = { '/home/web': files };
+    const mount = { type: 'bind', source: '/srv/app/web', target: '/web', readOnly: true };
+    runs({ fileDigests: { '/web': digestOf(files) } }, [mount]);
+    write(READING);
+  }
+
+  it('stay in use for a folder with only placeholders', async () => {
+    readsSame(fileOf('.gitkeep', ''));
+    expect(await told('--adopt=app')).toContain('./web: nothing is sent, because the services keep what beta has');
+    expect(mounts()).toContain('/srv/app/web:/web');
+  });
+
+  it('stay in use for a folder to which a service of another profile writes', async () => {
+    readsSame(fileOf('index.html', 'hello'));
+    allProfiles = { services: { db: READING, renew: { image: 'certbot', volumes: [MOUNT] } } };
+    await told('--adopt=app');
+    expect(mounts()).toContain('/srv/app/web:/web');
+  });
+
+  it('are otherwise copied, and the plan says how later changes can still arrive', async () => {
+    readsSame(fileOf('index.html', 'hello'));
+    expect(await told('--adopt=app --plan')).toMatch(/no longer arrive: .*{ .\/web: { from: \/srv\/app\/web } }/);
+    write(READING, from('/srv/app/web'));
+    expect(await told('--adopt=app')).not.toMatch(/no longer arrive|no effect/);
+    expect(mounts()).toContain('/srv/app/web:/web');
+  });
+
+  it("get the same note and remedy if they are a secret's file", async () => {
+    const target = '/run/secrets/key';
+    const mount = { type: 'bind', source: '/srv/app/key', target, readOnly: true };
+    runs({ fileDigests: { [target]: digestOf([KEY]) } }, [mount]);
+    const service = { ...DB, secrets: [{ source: 'key' }] };
+    const secrets = { key: { name: 'shop_key', file: '/home/key' } };
+    write(service, { secrets });
+    expect(await told('--adopt=app --plan')).toContain('./key: the stack gets a copy');
+    write(service, { secrets, ...from('/srv/app/key', './key') });
+    await told('--adopt=app');
+    expect([spec()?.secrets, mounts()]).toEqual([[], expect.arrayContaining([`/srv/app/key:${target}`])]);
+  });
+
+  it('get a note in later deployments only if the checkout has changed its own', async () => {
+    const [nodeDigest = '', checkoutDigest = ''] = ['server', 'checkout'].map((text) => digestOf([fileOf('', text)]));
+    await rememberAdopted({ binds: [{ written: './web', source: '/srv/app/web', nodeDigest, checkoutDigest }] });
+    write(READING);
+    expect(await told()).not.toContain('./web');
+    for (const text of ['server', 'checkout']) {
+      trees = { '/home/web': [fileOf('', text)] };
+      expect(await told('--plan')).not.toContain('./web');
+    }
+    trees = { '/home/web': [fileOf('', 'edited')] };
+    expect(await told('--plan')).toContain('./web: changed since the takeover, but not sent');
+    write(READING, from('/srv/app/web'));
+    expect(await told('--plan')).not.toContain('./web');
+  });
+
+  it('are not replaced by an empty folder if the checkout lacks them', async () => {
+    await rememberAdopted({ binds: [{ written: './web', source: '/srv/app/web' }] });
+    write(READING, from('here'));
+    expect(await told()).toContain('x-swarmkit-folders../web.from: this checkout lacks it');
+  });
+
+  it('do not count as left behind if Compose has copied them in from a config', async () => {
+    runs({ writtenDirectories: ['/etc', '/srv'], writtenFiles: ['/etc/app.ini', '/srv/db'], ownFiles: {} });
+    const configs = { ini: { name: 'shop_ini', content: 'a' } };
+    write({ ...DB, configs: [{ source: 'ini', target: '/etc/app.ini' }] }, { configs });
+    expect(await told('--adopt=app --plan')).toContain('the stack starts without its files in /srv ');
   });
 });
 

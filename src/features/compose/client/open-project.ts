@@ -22,7 +22,7 @@ import {
 } from '../model/adoption.js';
 import { asPreview } from '../model/as-preview.js';
 import { managersHave } from '../model/defaults.js';
-import { containersOfStack, type ProjectPaths } from '../model/folder-roots.js';
+import { containersOfStack } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import {
   choiceObstacle,
@@ -32,6 +32,7 @@ import {
   type FoundProject,
 } from '../model/found-projects.js';
 import { checkExternalBridges, checkOutsideContainers } from '../model/local-networks.js';
+import type { CheckoutPaths } from '../model/node-files.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
@@ -182,7 +183,7 @@ async function openForTakeover(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Omit<OpenedProject, 'variables' | 'envFiles'>> {
-  const { connection, docker } = deps;
+  const { connection, compose } = deps;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));
   const matches = await Promise.all(
@@ -193,7 +194,8 @@ async function openForTakeover(
   const projectNode = projectNodeAt(deployTarget, { ...request, directory: found.directory });
   const targetFacts = { ...projectNode, takeoverContainers: matches.map(({ container }) => container) };
   const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, true);
-  const adopted = adoptionOf(project, found, matches, { ...paths, disk: docker }, remarks);
+  const writableSources = projectNode.isRemote ? await compose.writableSources() : [];
+  const adopted = adoptionOf(project, found, matches, { ...paths, writableSources }, remarks);
   return {
     project: withAdopted(project, adopted, paths, remarks),
     targetFacts: { ...targetFacts, adopted },
@@ -273,13 +275,14 @@ function projectNodeAt(
 }
 
 async function pathsOf(
-  { machine, compose }: Pick<ProjectDeps, 'machine' | 'compose'>,
+  { machine, compose, docker }: Pick<ProjectDeps, 'machine' | 'compose' | 'docker'>,
   project: Project,
   deployTarget: DeployTarget,
   needsRelativePaths: boolean,
-): Promise<ProjectPaths> {
+): Promise<CheckoutPaths> {
   const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
   const relativePaths = needsRelativePaths ? await compose.relativePaths(project) : new Map<string, string>();
   // Mistakes in `x-swarmkit-folders` are ignored here, because `readFolders` reports them.
-  return { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, new Remarks()) };
+  const settings = folderSettingsOf(project, where, new Remarks());
+  return { ...where, deployTarget, relativePaths, settings, disk: docker };
 }

@@ -4,6 +4,7 @@ import {
   create,
   isSwarmImage,
   TakeoverRequestSchema,
+  type ContainerDifference,
   type StackItem,
   type StackPlan,
   type TakeoverRequest,
@@ -15,7 +16,9 @@ import { discardedOf, type LargeFiles } from '../model/left-behind.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { nodePathOf, projectNodeIdOf } from '../model/placement.js';
 import { membersOf } from '../model/project.js';
+import type { Remarks } from '../model/remarks.js';
 import { comparisonRequest, takeoverDifferences } from '../model/takeover-differences.js';
+import { checkTroubledContainers } from '../model/troubled-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
 import type { Prepared } from './prepare.js';
 
@@ -57,23 +60,31 @@ export function takeoverRequest(
 /**
  * Has the project's node compare Compose's containers with the new specs, and returns the differences as lines for the
  * plan. If the node or the leader cannot do that, only the client's own comparison is returned, with a warning.
+ * @param remarks takes the obstacles for containers that are unhealthy or keep restarting.
  */
 export async function compareWithCompose(
   { connection }: Pick<ProjectDeps, 'connection'>,
   { project, deployTarget }: Prepared,
   matches: readonly MatchedContainer[],
   items: readonly StackItem[],
+  remarks: Remarks,
 ): Promise<readonly string[]> {
-  const request = comparisonRequest(project, { nodeId: projectNodeIdOf(deployTarget), matches }, items);
+  const nodeId = projectNodeIdOf(deployTarget);
+  const hostname = deployTarget.hostnames.get(nodeId) ?? nodeId;
+  const request = comparisonRequest(project, { nodeId, matches }, items);
+  const linesOf = (reported: readonly ContainerDifference[]): readonly string[] => [
+    ...takeoverDifferences(project, matches, reported),
+    ...checkTroubledContainers(project, { hostname, matches, reported }, remarks),
+  ];
   try {
     const { differences } = await connection.adoptions.compareProject(request, longCall(connection));
-    return takeoverDifferences(project, matches, differences);
+    return linesOf(differences);
   } catch (error) {
     const isOlderLeader = isSwarmError(error, Code.UNIMPLEMENTED);
     if (!isOlderLeader && !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
     const reason = isOlderLeader ? 'upgrade the managers' : errorText(error);
     const warning = `warning: only images, variables, ports and replicas were compared: ${reason}`;
-    return [...takeoverDifferences(project, matches, []), warning];
+    return [...linesOf([]), warning];
   }
 }
 

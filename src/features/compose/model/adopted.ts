@@ -1,9 +1,10 @@
 import type { AdoptedProject } from '../../../api/index.js';
 import { cleanPath } from '../../data/model/index.js';
 import { projectPath } from '../../folders/model/folder-names.js';
-import type { ProjectPaths } from './folder-roots.js';
-import { HERE, settingText } from './folder-settings.js';
+import { bindsOf, type ProjectPaths } from './folder-roots.js';
+import { HERE } from './folder-settings.js';
 import { isWithin, localVolumesOf, volumeKeyFor } from './mounts.js';
+import { noteNodeFiles, type CheckoutPaths, type KeptMount } from './node-files.js';
 import { mountedPayloads } from './payloads.js';
 import {
   deployedImage,
@@ -30,15 +31,16 @@ import type { Remarks } from './remarks.js';
  * Applies the record of a takeover to the project. The services then get the volumes, files, images and aliases that
  * Compose's containers had, although the Compose files may name others.
  */
-export function withAdopted(given: Project, adopted: AdoptedProject, paths: ProjectPaths, remarks: Remarks): Project {
+export function withAdopted(given: Project, adopted: AdoptedProject, paths: CheckoutPaths, remarks: Remarks): Project {
   const volumes: Record<string, Declared> = mapValues(given.volumes, (volume) => ({
     ...volume,
     name: adopted.volumes.find(({ written }) => written === volume.name)?.name ?? volume.name,
   }));
   const project = { ...given, volumes };
+  const kept: KeptMount[] = [];
   const steps: readonly ((member: NamedService) => ProjectService)[] = [
     (member) => withAnonymousVolumes(member, adopted, volumes),
-    (member) => withNodeFiles(member, adopted, paths, remarks),
+    (member) => withNodeFiles(member, adopted, paths, kept),
     (member) => withAliases(member, adopted),
     (member) => withRunningImage(member, adopted, paths.deployTarget, remarks),
     (member) => onProjectNode(member, adopted, paths.deployTarget),
@@ -46,6 +48,7 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Proj
   const services = mapValues(given.services, (written, name) =>
     steps.reduce((service, step) => step({ name, service, project }), written),
   );
+  noteNodeFiles(kept, paths.deployTarget.hostnames.get(adopted.nodeId), paths, remarks);
   const changed = { ...project, services };
   return { ...changed, secrets: mountedPayloads(changed, 'secrets'), configs: mountedPayloads(changed, 'configs') };
 }
@@ -60,8 +63,14 @@ export function writtenSource(source: string, { deployTarget, relativePaths }: P
     : (relativePaths.get(source) ?? source);
 }
 
-/** The bind mount with which Compose provides the file of a secret or config. */
-export function mountOfPayload(project: Project, kind: 'secrets' | 'configs', use: PayloadUse): Mount {
+/** The bind mounts with which Compose provides the files of a service's secrets and configs. */
+export function payloadMounts({ service, project }: NamedService): readonly Mount[] {
+  return (['secrets', 'configs'] as const).flatMap((kind) =>
+    (service[kind] ?? []).map((use) => mountOfPayload(project, kind, use)),
+  );
+}
+
+function mountOfPayload(project: Project, kind: 'secrets' | 'configs', use: PayloadUse): Mount {
   const { source, target = source } = use;
   const defaultFolder = kind === 'secrets' ? '/run/secrets/' : '/';
   const folder = target.startsWith('/') ? '' : defaultFolder;
@@ -91,27 +100,27 @@ function withAnonymousVolumes(
 }
 
 /**
- * Points bind mounts, secrets and configs at the node's own files, if the takeover's record lists them in `binds`. The
- * files of this checkout are then not sent.
+ * Points bind mounts, secrets and configs at the node's own files, if the takeover's record lists them in `binds`, or if
+ * they are only read and `from` names their path there. The files of this checkout are then not sent.
+ * @param kept takes the mounts for which the user has not chosen with `from`.
  */
 function withNodeFiles(
   { service, project }: NamedService,
-  { binds, nodeId }: AdoptedProject,
+  { binds }: AdoptedProject,
   paths: ProjectPaths,
-  remarks: Remarks,
+  kept: KeptMount[],
 ): ProjectService {
+  const isWritten = (source: string): boolean =>
+    bindsOf(project, paths).some((bind) => bind.mount.read_only !== true && isWithin(source, bind.source));
   const onNode = (mount: Mount): Mount | undefined => {
-    const { type, source = '' } = mount;
-    const kept = type === 'bind' ? binds.find(({ written }) => written === writtenSource(source, paths)) : undefined;
-    if (kept === undefined || paths.settings.get(source)?.from === HERE) return undefined;
-    const hostname = paths.deployTarget.hostnames.get(nodeId);
-    const text =
-      hostname === undefined
-        ? 'nothing is sent, and its server has left the swarm, so a task fails unless its own node has a copy of'
-        : `nothing is sent, because the services keep what ${hostname} has in`;
-    const remedy = `to use this checkout's instead, write ${settingText(kept.written, 'from', HERE)}`;
-    remarks.note('node-files', kept.written, text, { about: kept.source, remedy });
-    return { ...mount, source: kept.source, 'x-on-node': true };
+    const { type, source = '', read_only } = mount;
+    const { from } = paths.settings.get(source) ?? {};
+    if (type !== 'bind' || from === HERE) return undefined;
+    const bind = binds.find(({ written }) => written === writtenSource(source, paths));
+    if (bind !== undefined && from !== bind.source) kept.push({ bind, source, isReadOnly: read_only === true });
+    const isChosen = from !== undefined && read_only === true && !isWritten(source);
+    const path = bind?.source ?? (isChosen ? from : undefined);
+    return path === undefined ? undefined : { ...mount, source: path, 'x-on-node': true };
   };
   const volumes = (service.volumes ?? []).map((mount) => onNode(mount) ?? mount);
   const stillSent = (kind: 'secrets' | 'configs'): readonly PayloadUse[] =>

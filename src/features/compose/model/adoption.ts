@@ -10,15 +10,15 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
-import { digestOfFiles } from '../../adoption/model/digests.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
-import { mountOfPayload, writtenSource } from './adopted.js';
+import { payloadMounts, writtenSource } from './adopted.js';
 import { repositoryFor } from './builds.js';
-import { bindsOf, type ProjectPaths } from './folder-roots.js';
+import { bindsOf } from './folder-roots.js';
+import { settingsText } from './folder-settings.js';
 import type { FoundProject } from './found-projects.js';
 import { isWithin } from './mounts.js';
-import type { ProjectDisk } from './project-disk.js';
+import { digestAt, digestInCheckout, hasFilesAt, type CheckoutPaths } from './node-files.js';
 import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
@@ -30,7 +30,10 @@ export interface MatchedContainer {
   readonly details: ContainerDetails;
 }
 
-type Facts = ProjectPaths & { readonly disk: ProjectDisk };
+interface Facts extends CheckoutPaths {
+  /** The paths of this checkout that a service of any profile may write to. */
+  readonly writableSources: readonly string[];
+}
 
 /**
  * Matches Compose's containers with the project's services, and returns the running containers first. A running
@@ -101,7 +104,7 @@ export function adoptionOf(
     services: [...byService.keys()],
     volumes,
     anonymousVolumes: [...byService.values()].flatMap((replicas) => anonymousVolumesOf(replicas, node.nodeId, remarks)),
-    binds: keptBinds(project, firsts, facts),
+    binds: keptBinds(project, firsts, facts, remarks),
     images: firsts.flatMap(keptImage),
     aliases: matches.flatMap(keptName),
     composeFiles: composeFilesOf(matches).flatMap(({ path, isMissing }) => (isMissing ? [] : path)),
@@ -185,33 +188,58 @@ function anonymousVolumesOf(replicas: readonly MatchedContainer[], nodeId: strin
 }
 
 /**
- * Lists the bind mounts that keep their path on the node after the takeover, because this checkout does not have the
- * same files as the container. The project's writable folders are not listed, because they become volumes.
+ * Lists the bind mounts that keep their path on the node after the takeover: this checkout does not have the same files
+ * as the container, or the server fills the folder. The project's writable folders are not listed, because they become
+ * volumes. All other mounts of the project's files become copies, and get a note.
  */
-function keptBinds(project: Project, matches: readonly MatchedContainer[], facts: Facts) {
-  const { deployTarget, disk } = facts;
+function keptBinds(project: Project, matches: readonly MatchedContainer[], facts: Facts, remarks: Remarks) {
   const own = bindsOf(project, facts);
   const writable = own.flatMap(({ mount, source }) => (mount.read_only === true ? [] : source));
-  return matches.flatMap(({ member: { service }, container, details: { fileTargets, fileDigests } }) => {
-    const payloads = (['secrets', 'configs'] as const).flatMap((kind) =>
-      (service[kind] ?? []).map((use) => mountOfPayload(project, kind, use)),
-    );
-    const isKept = (mount: Mount, running: ComposeContainer_Mount): boolean => {
+  const copied = new Map<string, string>();
+  const binds = matches.flatMap(({ member, container, details }) => {
+    const payloads = payloadMounts(member);
+    const fateOf = (mount: Mount, running: ComposeContainer_Mount): 'kept' | 'copied' | 'in place' => {
       const source = cleanPath(mount.source ?? '');
       const isPayload = payloads.includes(mount);
-      const isSent = deployTarget.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
-      if (!isSent) return source !== cleanPath(running.source);
-      if (!isPayload && writable.some((folder) => folder !== source && isWithin(source, folder))) return false;
-      if (writable.includes(source)) return fileTargets.includes(running.target);
-      const digest = fileDigests[running.target];
-      return digest === undefined || digest !== digestOfFiles((isLeftOut) => disk.treeAt(source, isLeftOut));
+      const isSent = facts.deployTarget.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
+      if (!isSent && source !== cleanPath(running.source)) return 'kept';
+      if (!isSent) return isPayload ? 'copied' : 'in place';
+      if (!isPayload && writable.some((folder) => folder !== source && isWithin(source, folder))) return 'in place';
+      if (writable.includes(source)) return details.fileTargets.includes(running.target) ? 'kept' : 'in place';
+      const digest = details.fileDigests[running.target];
+      const isSame = digest !== undefined && digest === digestAt(source, facts);
+      return isSame && !isFilledByServer(source, writable, facts) ? 'copied' : 'kept';
     };
-    return [...(service.volumes ?? []), ...payloads].flatMap((mount) => {
+    return [...(member.service.volumes ?? []), ...payloads].flatMap((mount) => {
       const running = mount.type === 'bind' && mount.source ? mountedAs(container, mount) : undefined;
-      if (running === undefined || !isKept(mount, running)) return [];
-      return { written: writtenSource(mount.source ?? '', facts), source: running.source };
+      if (running === undefined) return [];
+      const { source = '' } = mount;
+      const written = writtenSource(source, facts);
+      const fate = fateOf(mount, running);
+      if (fate === 'copied' && facts.settings.get(source)?.from === undefined) copied.set(written, running.source);
+      if (fate !== 'kept') return [];
+      const nodeDigest = details.fileDigests[running.target] ?? '';
+      return { written, source: running.source, nodeDigest, checkoutDigest: digestInCheckout(source, facts) ?? '' };
     });
   });
+  for (const { written } of binds) copied.delete(written);
+  const remedy = `to keep them arriving, write ${settingsText('from', copied)}`;
+  for (const written of copied.keys())
+    remarks.note('server-copy', written, 'the stack gets a copy, so later changes on the server no longer arrive', {
+      remedy,
+    });
+  return binds;
+}
+
+/**
+ * Whether something on the server is meant to write to a path that the stack only reads, as certbot does to its webroot.
+ * The signs are a folder with only placeholders, and a writable mount of a service whose profile is off.
+ * @param active the writable paths of the stack's own services.
+ */
+function isFilledByServer(source: string, active: readonly string[], facts: Facts): boolean {
+  const isOverlapping = (path: string): boolean => isWithin(source, path) || isWithin(path, source);
+  const hasWriter = facts.writableSources.some((path) => !active.includes(path) && isOverlapping(path));
+  return hasWriter || !hasFilesAt(source, facts);
 }
 
 /**

@@ -76,9 +76,15 @@ export function sendingOf(source: string, settings: ReadonlyMap<string, FolderSe
 
 /** Formats an entry for the remedy of a message, such as `"x-swarmkit-folders: { ./data: { send: once } }"`. */
 export function settingText(paths: string | readonly string[], key: keyof FolderSettings, value: string): string {
+  return settingsText(key, new Map([paths].flat().map((path) => [path, value])));
+}
+
+/** The same, with a value of its own for each path. */
+export function settingsText(key: keyof FolderSettings, values: ReadonlyMap<string, string>): string {
   // Compose expands variables in values, but not in keys. So `$` is doubled only in the value.
-  const setting = `{ ${key}: ${scalar(value.split('$').join('$$'))} }`;
-  const entries = [paths].flat().map((path) => `${scalar(path)}: ${setting}`);
+  const entries = [...values].map(
+    ([path, value]) => `${scalar(path)}: { ${key}: ${scalar(value.split('$').join('$$'))} }`,
+  );
   return `"${FOLDERS_KEY}: { ${entries.join(', ')} }"`;
 }
 

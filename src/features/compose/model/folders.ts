@@ -69,9 +69,9 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   const roots = written.map(resolve);
   const all = [...roots, ...copiesOf(project, binds, roots, facts).map(resolve)];
   noteUnsent(archives.unsent, remarks);
-  checkSettings(all, facts, remarks);
+  checkSettings(project, all, facts, remarks);
   const withVolume = all.filter(({ hasVolume }) => hasVolume);
-  noteNewVolumes(project.name, withVolume, remarks);
+  noteNewVolumes(project.name, withVolume, facts, remarks);
   if (all.length === 0) return { project, bound: [], expected: [], placed: [] };
   const rootOf = new Map(all.flatMap((root) => root.binds.map(({ mount }) => [mount, root])));
   const volumes = Object.fromEntries(withVolume.map((root) => [keyOfFolder(root), declared(root, facts)]));
@@ -150,16 +150,30 @@ function resolveRoot(
   return { ...root, place, hasVolume: true, isHere, parts };
 }
 
-function noteNewVolumes(stack: string, withVolume: readonly ResolvedRoot[], remarks: Remarks): void {
-  const fresh = withVolume.filter(
+function noteNewVolumes(
+  stack: string,
+  withVolume: readonly ResolvedRoot[],
+  facts: FolderFacts,
+  remarks: Remarks,
+): void {
+  const added = withVolume.filter(
     ({ isKnown, isHere, kind, parts }) => !isKnown && !isHere && (kind !== 'copy' || parts.length > 0),
   );
+  const isTakeover = facts.deployTarget.takeoverContainers !== undefined;
+  const { inPlace = [], fresh = [] } = Object.groupBy(added, ({ place }) =>
+    isTakeover && place !== undefined ? 'inPlace' : 'fresh',
+  );
+  for (const { path } of inPlace.filter(({ parts }) => parts.length > 0)) {
+    const text =
+      "a file that the server has stays as it is, also if it was edited there: the plan's files are only added";
+    remarks.note('project-files', writtenPath(path), text);
+  }
   const example = fresh.find(({ kind, binds }) => kind !== 'copy' && binds.length > 0);
   const [bind] = example?.binds ?? [];
   const fetch = argv`swarmctl task cp ${`${stack}_${bind?.member.name}.1:${bind?.mount.target}`} FOLDER`;
   const remedy = `swarmctl data ls shows volumes such as ${example?.volume} with their nodes, and ${commandLine(fetch)} fetches files`;
   for (const { path } of fresh) remarks.note('project-files', writtenPath(path), FILES_NOTE, example && { remedy });
-  for (const { path } of fresh.filter((root) => root.kind !== 'copy' && /^(\.\.|~)(\/|$)/.test(root.path))) {
+  for (const { path } of fresh.filter((root) => root.kind !== 'copy' && root.place === undefined && isOuter(root))) {
     remarks.note(
       'outer-folder',
       path,
@@ -227,13 +241,21 @@ function copiesOf(
 }
 
 /** Refuses or notes the entries of `x-swarmkit-folders` that have no effect. */
-function checkSettings(roots: readonly ResolvedRoot[], facts: FolderFacts, remarks: Remarks): void {
+function checkSettings(project: Project, roots: readonly ResolvedRoot[], facts: FolderFacts, remarks: Remarks): void {
   const { settings, deployTarget, checkout } = facts;
+  const mounts = Object.values(project.services).flatMap(({ volumes = [] }) => volumes);
+  const onNode = mounts.flatMap((mount) => (mount['x-on-node'] === true ? (mount.source ?? []) : []));
   for (const [source, { name, labels, from }] of settings) {
     const key = `${FOLDERS_KEY}.${projectPath(source, deployTarget)}`;
     const overridesTakeover =
       from === HERE && deployTarget.adopted?.binds.some(({ written }) => sourceOfPath(written, facts) === source);
-    if (overridesTakeover) continue;
+    const isNeeded = roots.some((root) => root.source === source && !root.isKnown);
+    if (overridesTakeover && isNeeded && !checkout.exists(source)) {
+      const remedy = "put it there, or remove from to keep the server's";
+      remarks.refuse(`${key}.from`, `this checkout lacks it, so the services would get an empty folder: ${remedy}`);
+    }
+    const isFromServer = from !== undefined && onNode.includes(from) && (name ?? labels) === undefined;
+    if (overridesTakeover || isFromServer) continue;
     const own = roots.find(
       (root) => root.source === source && (root.kind !== 'copy' || (name ?? labels) === undefined),
     );
@@ -251,6 +273,10 @@ function checkSettings(roots: readonly ResolvedRoot[], facts: FolderFacts, remar
       remarks.note('unused-setting', key, 'it has no effect, because no active service may write there');
     }
   }
+}
+
+function isOuter({ path }: Root): boolean {
+  return /^(\.\.|~)(\/|$)/.test(path);
 }
 
 function declared(root: ResolvedRoot, { settings }: FolderFacts): Declared {

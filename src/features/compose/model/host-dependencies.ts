@@ -143,7 +143,7 @@ export function hostPortConstraints(
   const nodeId = needsSeveralNodes(member) ? undefined : nodeForPorts(member, group, deployTarget);
   if (nodeId !== undefined) {
     const text = `runs only on ${deployTarget.hostnames.get(nodeId)}, because it uses`;
-    remarks.note('home', key, text, { about: 'a port with mode: host' });
+    if (deployTarget.nodes.length > 1) remarks.note('home', key, text, { about: 'a port with mode: host' });
     return [`node.id==${nodeId}`];
   }
   if (deployTarget.nodes.length > 1) {

@@ -8,7 +8,9 @@ import {
 } from '../../../api/index.js';
 import { humanSize, listOf } from '../../../base/index.js';
 import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../adoption/model/own-files.js';
+import { lackingDirectories } from '../../adoption/model/written-directories.js';
 import { cleanPath } from '../../data/model/index.js';
+import { payloadMounts } from './adopted.js';
 import type { MatchedContainer } from './adoption.js';
 import { localVolumesOf } from './mounts.js';
 import type { DeployTarget } from './placement.js';
@@ -24,7 +26,7 @@ export type LargeFiles = 'keep' | 'discard' | undefined;
 const NAMED_PATHS_MAX = 10;
 
 /** A container that a takeover removes. Its log and its files outside volumes do not go to the stack. */
-type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'>;
+type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'> & Partial<Pick<MatchedContainer, 'member'>>;
 
 /**
  * Returns the error text that asks the user to choose with `--large-files`. Undefined if no container has large files
@@ -74,9 +76,17 @@ export function leftBehindLines(
   ];
 }
 
-function linesOf({ container: { name }, details: { writtenDirectories } }: RemovedContainer): string[] {
-  if (writtenDirectories.length === 0) return [];
-  return [`${name}: the stack starts without its files in ${listOf(writtenDirectories, Infinity)}`];
+function linesOf({ container: { name }, details, member }: RemovedContainer): string[] {
+  // Compose copies a secret or config from `content` or `environment` into the container.
+  const provided = member === undefined ? [] : payloadMounts(member).map(({ target }) => cleanPath(target));
+  const directories = lackingDirectories(details, provided);
+  const { isListUnknown, isSizeUnknown } = details.ownFiles ?? {};
+  const lines = [
+    directories.length > 0 && `the stack starts without its files in ${listOf(directories, Infinity)}`,
+    isListUnknown && 'the stack starts without its files outside volumes, which the engine cannot list now',
+    isSizeUnknown && 'the engine cannot measure its files while they change, so all of them are set aside',
+  ];
+  return lines.flatMap((line) => (line ? `${name}: ${line}` : []));
 }
 
 /** What the takeover deletes for good because the user has chosen `discard`. */

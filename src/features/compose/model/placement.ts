@@ -200,7 +200,7 @@ export function constraintsOf(member: NamedService, deployTarget: DeployTarget, 
   if (pinned !== undefined) {
     constraints.push(`node.id==${pinned.nodeId}`);
     const text = `runs only on ${deployTarget.hostnames.get(pinned.nodeId)}, because it uses`;
-    remarks.note('home', `services.${name}`, text, { about: pinned.cause });
+    if (deployTarget.nodes.length > 1) remarks.note('home', `services.${name}`, text, { about: pinned.cause });
     const earlier = deployedPinOf(member, deployTarget) ?? pinned.nodeId;
     if (earlier !== pinned.nodeId && projectPathOf(member, deployTarget) !== undefined) {
       const remedy = `deploy there, or move its files and run docker service rm ${member.project.name}_${name}`;

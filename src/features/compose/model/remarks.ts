@@ -48,9 +48,11 @@ export type NoteKind =
   | 'restarted-seed'
   | 'running-image'
   | 'selinux'
+  | 'server-copy'
   | 'stored-secret'
   | 'stored-variable'
   | 'template'
+  | 'unsent-change'
   | 'unsent-files'
   | 'unset-variable'
   | 'unused-setting'
@@ -96,12 +98,14 @@ const LASTING_KINDS: readonly NoteKind[] = [
   'late-name',
   'memory-reservation',
   'network-setting',
+  'node-files',
   'one-address',
   'optional-dependency',
   'preview',
   'preview-host',
   'project-files',
   'restarted-seed',
+  'running-image',
   'selinux',
   'template',
 ];

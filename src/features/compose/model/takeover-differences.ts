@@ -30,9 +30,7 @@ export function takeoverDifferences(
   const compared = comparedContainers(matches);
   const ofContainer = (member: NamedService, matched: MatchedContainer): readonly Text[] => [
     ofImage(member, matched),
-    ...ofVariables(matched),
-    ofPorts(matched),
-    ...reported.flatMap(({ containerId, text }) => (containerId === matched.container.id ? text : [])),
+    ...ofSettings(matched, reported),
   ];
   return membersOf(project).flatMap((member) => {
     const own = compared.filter((matched) => matched.member.name === member.name);
@@ -42,6 +40,19 @@ export function takeoverDifferences(
         : [ofReplicas(member, own), ...own.flatMap((matched) => ofContainer(member, matched))];
     return [...new Set(texts)].flatMap((text) => (text ? `${member.name}: ${text}` : []));
   });
+}
+
+/**
+ * Whether the Compose files give the container's service other settings or another image. An image that this
+ * machine builds or supplies does not count, because nothing shows that it has changed.
+ */
+export function isChangedByFiles(
+  member: NamedService,
+  matched: MatchedContainer,
+  reported: readonly ContainerDifference[],
+): boolean {
+  const hasOtherImage = repositoryFor(member) === undefined && ofImage(member, matched) !== false;
+  return hasOtherImage || ofSettings(matched, reported).some(Boolean);
 }
 
 /**
@@ -89,10 +100,19 @@ function comparedPart(spec: ServiceSpec, project: Project): ServiceSpec {
 /** The description of a difference, or false if there is none. */
 type Text = string | false;
 
+function ofSettings(matched: MatchedContainer, reported: readonly ContainerDifference[]): readonly Text[] {
+  return [
+    ...ofVariables(matched),
+    ofPorts(matched),
+    ...reported.flatMap(({ containerId, text }) => (containerId === matched.container.id ? text : [])),
+  ];
+}
+
 function ofReplicas(member: NamedService, matches: readonly MatchedContainer[]): Text {
   const running = matches.filter(({ container }) => container.isRunning).length;
   const wanted = replicasOf(member.service);
-  if (isJob(member)) return 'runs again, as with docker compose up';
+  const hasEnded = running === 0 && wanted === 1 && /^(no|on-failure)/.test(member.service.restart ?? 'no');
+  if (isJob(member) || (hasEnded && !isGlobal(member.service))) return 'runs again, as with docker compose up';
   if (isGlobal(member.service)) return 'runs on every node';
   return running !== wanted && `replicas: ${running} -> ${wanted}`;
 }

@@ -2,6 +2,7 @@ import {
   CAUSE_SENTENCES,
   create,
   DataRecordSchema,
+  FieldsDenied,
   PlannedStep_Action,
   PlannedStep_Cause,
   PlannedStep_Kind,
@@ -135,8 +136,26 @@ async function planItem(
     };
   } catch (error) {
     if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
-    return { ...step, action: REFUSE, reason: errorText(error) };
+    const denials = error instanceof FieldsDenied ? [...error.denials] : [];
+    if (denials.length > 0 && object.case === 'service') await assumeGranted(item, rehearsal, writerIn);
+    return { ...step, action: REFUSE, reason: errorText(error), denials };
   }
+}
+
+/**
+ * Writes a service that the user's role does not allow into the copy of the swarm all the same. Otherwise the services
+ * that depend on it would get false warnings and refusals.
+ */
+async function assumeGranted(
+  item: StackItem,
+  { store }: Rehearsal,
+  writerIn: (tx: ReadTransaction) => Writer,
+): Promise<void> {
+  await store
+    .update((tx) => writeItem(tx, item, { ...writerIn(tx), permits: undefined }))
+    .catch((error: unknown) => {
+      if (!isSwarmError(error) || error.code === Code.CANCELED) throw error;
+    });
 }
 
 /**

@@ -34,7 +34,7 @@ import { hasHost, hasPorts } from './grant.js';
 import { labelProblem } from './label-rules.js';
 import { isOwnNetwork } from './network-names.js';
 import { isOwn, isOwnName, otherStacks, type Requester } from './ownership.js';
-import { FOR_ADMINS, notGranted } from './refusal.js';
+import { FOR_ADMINS, missingGrant, type MissingGrant } from './refusal.js';
 
 /** What the check of a single field knows about the request. */
 export interface Scope extends Requester {
@@ -45,8 +45,14 @@ export interface Scope extends Requester {
   readonly stored: Annotations | undefined;
 }
 
-/** Why a value is not allowed. Undefined if it is. */
-export type Problem = string | undefined;
+/** Why a value is not allowed: a text, or the grants that the user lacks. Undefined if it is allowed. */
+export type Problem = string | readonly MissingGrant[] | undefined;
+
+/** A problem as a list, in which a text is an entry without a grant. */
+export function partsOf(problem: Problem, prefix = ''): readonly MissingGrant[] {
+  const parts = typeof problem === 'string' ? [{ text: problem, grantFlag: '', grantValue: '' }] : (problem ?? []);
+  return parts.map((part) => ({ ...part, text: prefix + part.text }));
+}
 
 /** The ranges from which a port without a number is chosen. Sources: SwarmKit's allocator; Linux's default. */
 const ANY_MESH_PORT = '30000-32767';
@@ -103,16 +109,16 @@ export function mountTypeProblem({ type, source, readonly }: Mount): Problem {
 
 export function mountSourceProblem({ type, source }: Mount, scope: Scope): Problem {
   if (source === '' || granted(scope.user, 'volumes').includes(source)) return undefined;
-  if (type === Mount_Type.CLUSTER) return notGranted(scope.user, 'volumes', source);
+  if (type === Mount_Type.CLUSTER) return [missingGrant(scope.user, 'volumes', source)];
   if (type !== Mount_Type.VOLUME) return undefined;
   if (isAnonymousName(source) && scope.facts.stackOfVolume(source) === scope.stack) return undefined;
   // The swarm also names what it sets aside after containers, and a container of any project may have any name.
   const isOthersAside = isAsideName(source) && scope.facts.stackOfVolume(baseName({ name: source })) !== scope.stack;
-  if (isOthersAside) return notGranted(scope.user, 'volumes', source);
+  if (isOthersAside) return [missingGrant(scope.user, 'volumes', source)];
   const parts = partsAroundTemplates(source, scope);
   const isPlain = parts.every((part) => /^[\w.-]*$/.test(part));
   if (isPlain && isOwnName(scope, parts[0] ?? '', parts.length > 1)) return undefined;
-  if (!source.includes('{{')) return notGranted(scope.user, 'volumes', source);
+  if (!source.includes('{{')) return [missingGrant(scope.user, 'volumes', source)];
   return `the template could name a volume of another stack; write it like ${scope.stack}_data-{{.Task.Slot}}`;
 }
 
@@ -123,28 +129,31 @@ export function portProblem(
   const any = publishMode === PortConfig_PublishMode.HOST ? ANY_HOST_PORT : ANY_MESH_PORT;
   const range = publishedPort === 0 ? any : `${publishedPort}`;
   if (hasPorts(user, range)) return undefined;
-  return `${publishedPort === 0 ? 'without a number it may become any, and ' : ''}${notGranted(user, 'ports', range)}`;
+  const prefix = publishedPort === 0 ? 'without a number it may become any, and ' : '';
+  return partsOf([missingGrant(user, 'ports', range)], prefix);
 }
 
 export function containerLabelProblem({ labels }: ContainerSpec, scope: Scope): Problem {
   if (allowsPrivilegedHooks(labels)) return `${POST_START_LABEL}: a privileged hook is ${FOR_ADMINS}`;
   const sharing = ownerProblem(labels[NETWORK_MODE_LABEL], scope);
-  if (sharing !== undefined) return `${NETWORK_MODE_LABEL}: ${sharing}`;
+  if (sharing !== undefined) return partsOf(sharing, `${NETWORK_MODE_LABEL}: `);
   const value = labels[PUBLISH_LABEL];
   const parsed = value === undefined ? { ports: [] } : parsePrivatePorts(value);
-  const problem =
-    'problem' in parsed
-      ? parsed.problem
-      : parsed.ports
-          .map((port) => portProblem({ ...port, publishMode: PortConfig_PublishMode.HOST }, scope))
-          .find(Boolean);
-  return problem === undefined ? labelProblem(labels) : `${PUBLISH_LABEL}: ${problem}`;
+  if ('problem' in parsed) return `${PUBLISH_LABEL}: ${parsed.problem}`;
+  const problems = [
+    ...parsed.ports.flatMap((port) =>
+      partsOf(portProblem({ ...port, publishMode: PortConfig_PublishMode.HOST }, scope)),
+    ),
+    ...partsOf(labelProblem(labels)),
+  ];
+  return problems.length === 0 ? undefined : problems;
 }
 
 export function hostProblem(spec: ServiceSpec, scope: Scope): Problem {
   const hosts = hostsOf(spec);
-  const foreign = hosts.find(({ name }) => !hasHost(scope.user, name));
-  if (foreign !== undefined) return `${labelOf(foreign)}: ${notGranted(scope.user, 'hosts', foreign.name)}`;
+  const foreign = hosts.filter(({ name }) => !hasHost(scope.user, name));
+  if (foreign.length > 0)
+    return foreign.flatMap((host) => partsOf([missingGrant(scope.user, 'hosts', host.name)], `${labelOf(host)}: `));
   // The leader adds a service with a host name to the proxy's network, which is shared.
   return hosts.length > 0 && spec.task !== undefined ? sharedHostnameProblem(spec.task, scope) : undefined;
 }
@@ -169,7 +178,7 @@ export function networkProblem({ target }: NetworkAttachmentConfig, { user, fact
   const { annotations } = network.spec;
   if (isPredefinedNetwork(network)) return `the network ${annotations.name} is ${FOR_ADMINS}`;
   const isAllowed = isOwnNetwork({ user, facts }, network) || granted(user, 'networks').includes(annotations.name);
-  return isAllowed ? undefined : notGranted(user, 'networks', annotations.name);
+  return isAllowed ? undefined : [missingGrant(user, 'networks', annotations.name)];
 }
 
 /**
@@ -265,5 +274,5 @@ export function payloadProblem(table: 'secret' | 'config', id: string, name: str
     .filter((annotations) => !isOwn(user, annotations))
     .map((annotations) => annotations.labels[VERSION_OF_LABEL] ?? annotations.name)
     .find((each) => !granted(user, `${table}s`).includes(each));
-  return foreign === undefined ? undefined : notGranted(user, `${table}s`, foreign);
+  return foreign === undefined ? undefined : [missingGrant(user, `${table}s`, foreign)];
 }

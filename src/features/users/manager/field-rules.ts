@@ -13,6 +13,7 @@ import {
   mountTypeProblem,
   NETWORK_DRIVERS,
   networkProblem,
+  partsOf,
   payloadProblem,
   portProblem,
   VOLUME_DRIVERS,
@@ -162,23 +163,28 @@ export const FIELD_RULES = new Map([
   rules(api.IPAMConfigSchema, ['family', 'subnet', 'range', 'gateway', 'reserved']),
 ]);
 
-/** Checks a message against {@link FIELD_RULES}, recursively. Each problem begins with the path of its field. */
-export function fieldProblems(schema: DescMessage, message: Message, scope: Scope, path = ''): readonly string[] {
+/** Checks a message against {@link FIELD_RULES}, recursively. */
+export function fieldDenials(schema: DescMessage, message: Message, scope: Scope, path = ''): readonly api.Denial[] {
   const ofType = FIELD_RULES.get(schema.typeName);
-  const problems = (message.$unknown?.length ?? 0) > 0 ? [`${path}(a field of a newer release): ${FOR_ADMINS}`] : [];
+  const denials: api.Denial[] = [];
+  const deny = (name: string, problem: Problem): void => {
+    for (const part of partsOf(problem))
+      denials.push(api.create(api.DenialSchema, { ...part, user: scope.user.name, field: path + name }));
+  };
+  if ((message.$unknown?.length ?? 0) > 0) deny('(a field of a newer release)', FOR_ADMINS);
   for (const field of schema.fields) {
     const rule = ofType?.[field.localName] ?? 'admin';
     const value = valueOf(message, field);
-    const problem = typeof rule === 'function' ? rule(message, scope) : rule === 'admin' && isSet(value) && FOR_ADMINS;
-    if (problem) problems.push(`${path}${field.name}: ${problem}`);
+    if (typeof rule === 'function') deny(field.name, rule(message, scope) || undefined);
+    if (rule === 'admin' && isSet(value)) deny(field.name, FOR_ADMINS);
     const inner = innerSchema(field);
     if (rule === 'admin' || inner === undefined || value === undefined) continue;
     const isList = Array.isArray(value);
     for (const [at, item] of ((isList ? value : [value]) as Message[]).entries()) {
-      problems.push(...fieldProblems(inner, item, scope, `${path}${field.name}${isList ? `[${at}]` : ''}.`));
+      denials.push(...fieldDenials(inner, item, scope, `${path}${field.name}${isList ? `[${at}]` : ''}.`));
     }
   }
-  return problems;
+  return denials;
 }
 
 /** Durations and wrapped numbers count as plain values. */

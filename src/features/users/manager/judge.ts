@@ -21,7 +21,7 @@ import { referencesOf } from '../../secret-versions/manager/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { REVISION_KIND, sortedRevisions, STACK_ROLLBACK_LABEL } from '../../stacks/model/index.js';
 import { granted } from '../model/index.js';
-import { fieldProblems } from './field-rules.js';
+import { fieldDenials } from './field-rules.js';
 import { networkNameProblem } from './network-names.js';
 import {
   isOwn,
@@ -32,7 +32,7 @@ import {
   type JudgedTable,
   type NamedTable,
 } from './ownership.js';
-import { refusal } from './refusal.js';
+import { fieldsRefusal, refusal } from './refusal.js';
 
 // Authorizes the changes of the role deploy. Each function returns if the change is allowed, and throws otherwise.
 
@@ -42,8 +42,6 @@ const SCHEMAS = {
   secret: SecretSpecSchema,
   config: ConfigSpecSchema,
 };
-
-const PROBLEMS_SHOWN = 10;
 
 type Spec = Objects[NamedTable]['spec'];
 
@@ -163,8 +161,12 @@ function judgeSpec(requester: Requester, table: NamedTable, spec: Spec, stored: 
     stack: stackOf({ annotations }) ?? '',
     stored: stored?.annotations,
   };
-  const problems = fieldProblems(SCHEMAS[table], spec, scope);
-  if (problems.length > 0) throw refusal(user, `${what}: ${problems.slice(0, PROBLEMS_SHOWN).join('\n')}`);
+  const denials = fieldDenials(SCHEMAS[table], spec, scope);
+  if (denials.length > 0) {
+    const error = fieldsRefusal(user, what, denials);
+    // The fields of another spec than the declared one are not in the user's files, so a plan does not list them.
+    throw when === '' ? error : new SwarmError(error.code, error.message);
+  }
   if (table === 'service') judgeEntered(requester, spec as ServiceSpec, spec === stored);
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
+import { engineObstacle, engineStart, mtuWarning, socketObstacle, stopTimeoutWarning } from './engine-settings.js';
 import { parseProperties } from './systemd.js';
 
 const CONFIG = '/etc/docker/daemon.json';
@@ -30,6 +30,16 @@ describe('an engine', () => {
   ])('with "%s" and %j is warned of its default MTU for overlay networks: %s', (flags, config, mtu) => {
     const start = engineStart(parseProperties(`ExecStart=${shown(`/usr/bin/dockerd ${flags}`)}`), () => config);
     expect(mtuWarning(start, () => config)?.split('=')[1]).toBe(mtu);
+  });
+
+  it.each([
+    ['', '{}', undefined],
+    ['', '{"default-stop-timeout": 5}', undefined],
+    ['', '{"default-stop-timeout": 60}', '60s'],
+    ['--default-stop-timeout 90', '', '90s'],
+  ])('with "%s" and %j is warned that tasks have less time to stop: %s', (flags, config, period) => {
+    const start = engineStart(parseProperties(`ExecStart=${shown(`/usr/bin/dockerd ${flags}`)}`), () => config);
+    expect(stopTimeoutWarning(start, () => config)?.match(/stop_grace_period: (\w+)/)?.[1]).toBe(period);
   });
 
   it.each<[string, Files]>([

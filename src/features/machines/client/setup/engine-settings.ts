@@ -1,7 +1,7 @@
 import { basename, posix } from 'node:path';
 
-import { MTU_OPTION } from '../../../../api/index.js';
-import { errorText } from '../../../../base/index.js';
+import { MTU_OPTION, SERVICE_DEFAULTS } from '../../../../api/index.js';
+import { errorText, SECOND_MS } from '../../../../base/index.js';
 import { parseProperties, wordsOf, type Properties } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES } from './units.js';
 
@@ -18,6 +18,8 @@ export interface EngineStart {
   readonly hosts: readonly string[];
   /** The values of --default-network-opt. */
   readonly networkOptions: readonly string[];
+  /** The value of --default-stop-timeout. */
+  readonly stopSeconds: string | undefined;
   /** The files that the command line comes from. */
   readonly sources: readonly string[];
 }
@@ -35,6 +37,7 @@ export function engineStart(service: Properties, read: Read): EngineStart {
     configFile: flagValues(words, /^--config-file(?:=(.*))?$/).at(-1) ?? CONFIG_FILE,
     hosts: flagValues(words, /^(?:-H=?|--host=|--host$)(.+)?$/),
     networkOptions: flagValues(words, /^--default-network-opt(?:=(.*))?$/),
+    stopSeconds: flagValues(words, /^--default-stop-timeout(?:=(.*))?$/).at(-1),
     sources: [...unitFilesOf(service), ...files.filter((path) => read(path) !== undefined)],
   };
 }
@@ -72,6 +75,21 @@ export function mtuWarning({ configFile, networkOptions }: EngineStart, read: Re
   return (
     `swarmd ignores the engine's default MTU for overlay networks, and follows the MTU of the node's interface: ` +
     `if that is above ${mtu}, lower it, or create the networks with --opt ${MTU_OPTION}=${mtu}`
+  );
+}
+
+/**
+ * Warns if the engine gives containers longer to stop than a swarm gives tasks. The engine's API does not show that
+ * setting, so the plan of a takeover cannot name the difference.
+ */
+export function stopTimeoutWarning({ configFile, stopSeconds }: EngineStart, read: Read): string | undefined {
+  const config = JSON.parse(read(configFile)?.trim() || '{}') as { readonly 'default-stop-timeout'?: number } | null;
+  const seconds = Number(stopSeconds ?? config?.['default-stop-timeout'] ?? 0);
+  const tasksSeconds = SERVICE_DEFAULTS.stopGracePeriodMs / SECOND_MS;
+  if (!(seconds > tasksSeconds)) return undefined;
+  return (
+    `tasks get ${tasksSeconds}s to stop, whatever the engine's default-stop-timeout is: ` +
+    `write stop_grace_period: ${seconds}s for the services that need it, also before a takeover`
   );
 }
 

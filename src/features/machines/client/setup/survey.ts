@@ -2,7 +2,7 @@ import { basename } from 'node:path';
 
 import { errorText, NEVER, within } from '../../../../base/index.js';
 import { runningContainers, type RunningContainer } from './containers.js';
-import { engineObstacle, engineStart, mtuWarning, socketObstacle } from './engine-settings.js';
+import { engineObstacle, engineStart, mtuWarning, socketObstacle, stopTimeoutWarning } from './engine-settings.js';
 import { refused, type Host } from './host.js';
 import type { HostState } from './plan.js';
 import { dependentsOfDocker, propertiesOf } from './systemd.js';
@@ -70,8 +70,8 @@ export async function checkEngine(host: Host): Promise<SocketAccess> {
 
   const start = engineStart(service, read);
   const { program, configFile } = start;
-  const warning = mtuWarning(start, read);
-  if (warning !== undefined) host.report({ kind: 'setting ignored', warning });
+  for (const warning of [mtuWarning(start, read), stopTimeoutWarning(start, read)])
+    if (warning !== undefined) host.report({ kind: 'setting ignored', warning });
   if (basename(program) === 'dockerd' && read(configFile) !== undefined) {
     await host.run([program, '--validate', '--config-file', configFile], NEVER).catch((error: unknown) => {
       // Engines before 23 lack the flag.

@@ -1,0 +1,132 @@
+import { mkdir, symlink } from 'node:fs/promises';
+
+import { beforeAll, expect } from 'vitest';
+
+import { writeFiles } from '../../support/compose/live-project.js';
+import { runCommand } from '../../support/engines/docker-cli.js';
+import { addSwarmd, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
+import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
+import { useLab } from '../../support/lab/lab.js';
+import { SWARMCTL } from '../../support/lab/swarmctl.js';
+import { eventually } from '../../support/networks/probes.js';
+import { NEWEST_CLI, NEWEST_PLUGINS, requires } from '../../support/runner/requirements.js';
+import { HEAVY } from '../../support/runner/time-limits.js';
+
+const BUSY_TAKEOVERS = Number(process.env['BUSY_TAKEOVERS'] ?? 2);
+
+const IDLE = { image: 'busybox', pull_policy: 'never', command: ['sleep', '9999'], stop_signal: 'SIGKILL' };
+
+/** Keeps 5,000 session files outside its volumes, and replaces some of them all the time. */
+const SESSIONS = `mkdir /sessions; cd /sessions; seq 5000 | xargs touch; touch /ready
+  for old in $$(seq 10 10 5000); do rm $$(seq $$((old - 9)) $$old); seq $$((old + 4991)) $$((old + 5000)) | xargs touch; sleep 0.2; done`;
+
+const WEB = {
+  ...IDLE,
+  volumes: ['./challenges:/challenges:ro', './exports:/exports:ro', './tls/site.key:/site.key:ro', './data:/data'],
+  configs: [{ source: 'motd', target: '/etc/motd' }],
+  healthcheck: { test: ['CMD', 'no-such-program'], interval: '1s', retries: 1 },
+};
+const FORGOTTEN = { ...IDLE, command: ['false'], restart: 'always' };
+
+function projectWith(web: object = {}, forgotten: object = {}, more: object = {}) {
+  const services = {
+    web: { ...WEB, ...web },
+    forgotten: { ...FORGOTTEN, ...forgotten },
+    export: { ...IDLE, profiles: ['tools'], volumes: ['./exports:/out'] },
+  };
+  return {
+    'compose.yaml': JSON.stringify({ services, configs: { motd: { content: 'hello' } }, ...more }),
+    'challenges/.gitkeep': '',
+    'exports/README': 'cron fills this folder',
+  };
+}
+
+const corrected = (more = {}) => projectWith({ healthcheck: { disable: true } }, { deploy: { replicas: 0 } }, more);
+
+requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server with the containerd image store', () => {
+  const lab = useLab();
+  const step = useSteps();
+  const home = lab.makeDirectory();
+  const server = `${home}/srv/app`;
+  const checkout = `${home}/checkout/app`;
+  let machine: OurMachine;
+
+  /** Runs a script in a folder, with swarmd's socket as Docker's. The shell keeps the links in the folder's path. */
+  async function shell(folder: string, script: string, expected = 0): Promise<string> {
+    const { socketPath, controlSocket } = machine.swarmd;
+    const docker = { DOCKER_CONFIG: home, DOCKER_HOST: `unix://${socketPath}` };
+    const env = { ...docker, PATH: `${home}:${process.env['PATH']}`, COLUMNS: '999' };
+    const swarmctl = `swarmctl() { ${SWARMCTL} --socket ${controlSocket} "$@"; }`;
+    const args = ['-ec', `exec 2>&1; cd "$1"; ${swarmctl}; ${script}`, 'sh', folder];
+    const { code, stdout } = await runCommand('sh', args, { env, timeoutMs: STEP_TIMEOUT_MS });
+    expect(code, `${script}\n${stdout}`).toBe(expected);
+    return stdout;
+  }
+
+  beforeAll(async () => {
+    machine = await addSwarmd(lab, await startMachine(lab, await lab.network(), 'm1', { imageStore: 'containerd' }));
+    await symlink(NEWEST_CLI, `${home}/docker`);
+    await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
+    await mkdir(`${home}/disk`);
+    await symlink(`${home}/disk`, `${home}/srv`);
+    await writeFiles(server, { ...projectWith(), 'tls/site.key': 'private', 'data/db': 'rows' });
+    await writeFiles(checkout, projectWith());
+    await shell(server, `docker compose up -d; docker swarm init --advertise-addr ${machine.address}`);
+    await shell(checkout, 'git init --quiet; git add .');
+  }, STEP_TIMEOUT_MS);
+
+  step('names a failing check and a service that restarts for ever, and stops nothing', async () => {
+    const inspect = (format: string, name: string) => shell(server, `docker inspect -f '${format}' ${name}`);
+    await eventually(async () => {
+      expect(await inspect('{{.State.Health.Status}}', 'app-web-1')).toBe('unhealthy\n');
+      expect(Number(await inspect('{{.RestartCount}}', 'app-forgotten-1'))).toBeGreaterThan(2);
+    }, HEAVY);
+    const startedAt = await inspect('{{.State.StartedAt}}', 'app-web-1');
+    const told = await shell(checkout, 'swarmctl stack deploy app --adopt --yes', 1);
+    expect(told).toContain('services.web: app-web-1 is unhealthy');
+    expect(told).toContain('services.forgotten: app-forgotten-1 keeps restarting');
+    expect(await inspect('{{.State.StartedAt}}', 'app-web-1')).toBe(startedAt);
+  });
+
+  step('succeeds as the refusal advises, and what the server writes later still arrives', async () => {
+    await writeFiles(checkout, corrected());
+    expect(await shell(checkout, 'swarmctl stack deploy app --adopt --yes')).not.toContain('starts without');
+    await writeFiles(server, { 'challenges/token': 'token', 'exports/today': 'today' });
+    const read = 'swarmctl task exec app_web.1 cat /challenges/token /exports/today /site.key /data/db </dev/null';
+    expect(await shell(checkout, read)).toBe('tokentodayprivaterows');
+  });
+
+  step('prints at most three lines for an unchanged deployment', async () => {
+    const told = await shell(checkout, 'swarmctl stack deploy app --yes');
+    expect(told.trim().split('\n').slice(3), told).toEqual([]);
+  });
+
+  step("refuses to replace the server's key by nothing", async () => {
+    await writeFiles(checkout, corrected({ 'x-swarmkit-folders': { './tls/site.key': { from: 'here' } } }));
+    expect(await shell(checkout, 'swarmctl stack deploy app --yes', 1)).toContain('this checkout lacks it');
+  });
+
+  const busyStep = useSteps();
+  for (let count = 1; count <= BUSY_TAKEOVERS; count++)
+    busyStep(`takes over a container whose files come and go, and sets them aside: ${count}`, async () => {
+      const name = `busy${count}`;
+      const folder = `${home}/srv/${name}`;
+      // The volume tells the task that it need not be busy too.
+      const script = `if [ ! -e /state/once ]; then touch /state/once; ${SESSIONS}; fi; sleep 9999`;
+      const web = { ...IDLE, command: ['sh', '-c', script], volumes: ['state:/state'], network_mode: 'none' };
+      await writeFiles(folder, { 'compose.yaml': JSON.stringify({ services: { web }, volumes: { state: {} } }) });
+      await shell(
+        folder,
+        `docker compose up -d; docker exec ${name}-web-1 sh -c 'until [ -e /ready ]; do sleep 0.2; done'`,
+      );
+      const told = await shell(folder, `swarmctl stack deploy ${name} --adopt --yes`);
+      expect(told).toContain(`the containers of the Compose project ${name} are removed`);
+      const oldCopy = `$(docker volume ls --quiet --filter name=${name}-web-1.swarmkit-old)`;
+      const files = await shell(
+        folder,
+        `docker run --rm --network none -v ${oldCopy}:/old busybox ls /old/files/sessions`,
+      );
+      expect(files.split('\n').length).toBeGreaterThan(4_900);
+      console.info(`${name}: the size was ${told.includes('cannot measure') ? 'unknown' : 'known'}`);
+    });
+});
