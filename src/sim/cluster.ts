@@ -36,16 +36,6 @@ export interface SimClusterOptions {
   readonly watchers?: (cluster: SimCluster) => readonly StoreWatcher[];
 }
 
-const OPTIONS: Readonly<Record<keyof SimClusterOptions, true>> = {
-  seed: true,
-  executor: true,
-  script: true,
-  csiPlugins: true,
-  openHistory: true,
-  verbose: true,
-  watchers: true,
-};
-
 /** The error if a reply is lost. The call may or may not have taken effect. */
 function replyLost(): SwarmError {
   return new SwarmError(Code.UNAVAILABLE, 'the manager was killed before it replied', {
@@ -301,11 +291,13 @@ export class SimCluster {
   }
 }
 
-/** JavaScript checks no types, and with a mistyped `executor` a test would pass without ever running that one. */
+/**
+ * JavaScript checks no types, and with a mistyped `executor` a test would pass without ever running that one. Other
+ * unknown options stay ignored, as programs for earlier releases may pass some.
+ */
 function checkOptions(options: SimClusterOptions): void {
-  const unknown = Object.keys(options).find((name) => !Object.hasOwn(OPTIONS, name));
-  if (unknown !== undefined)
-    throw invalid(`SimCluster: there is no option ${unknown}, only ${Object.keys(OPTIONS).join(', ')}`);
+  const unknown = Object.keys(options).find((name) => /^ex[ec]/i.test(name) && name !== 'executor');
+  if (unknown !== undefined) throw invalid(`SimCluster: there is no option ${unknown}: write executor`);
   if (options.executor !== undefined && typeof options.executor !== 'function') {
     throw invalid("SimCluster: executor must be a function that makes a machine's executor");
   }

@@ -18,13 +18,16 @@ postgresql:
     - host all all all scram-sha-256
     - host replication replicator all scram-sha-256
 
-# Only the very first start reads this. Later, change the settings under dcs with `patronictl edit-config`.
+# Only the very first start reads this. Later, change the settings under dcs with
+# `patronictl edit-config --set KEY=VALUE --force`.
 bootstrap:
   initdb: [data-checksums, encoding: UTF8, locale: C.UTF-8]
   dcs:
     # A commit is acknowledged only when a standby has it too. Without a standby, commits wait.
     synchronous_mode: quorum
     synchronous_mode_strict: true
+    # The quorum already protects acknowledged rows. With the default of 1 MiB, no standby takes over during a bulk write.
+    maximum_lag_on_failover: 1099511627776
     # Seconds until a silent primary is replaced. Patroni allows no less.
     ttl: 20
     loop_wait: 2

@@ -173,7 +173,7 @@ describe('a custom executor', () => {
 
   it('is not left out silently if its option is mistyped', () => {
     const options = { seed: 1, executer: () => inProcessExecutor(never) };
-    expect(() => new SimCluster(options)).toThrow('there is no option executer, only seed, executor,');
+    expect(() => new SimCluster(options)).toThrow('there is no option executer: write executor');
   });
 
   it('has the tasks of a lost machine replaced on the others', async () => {
