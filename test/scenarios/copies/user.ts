@@ -107,10 +107,13 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     );
   }
 
+  /** A spread service has only one node if it was taken over, or if a job that was made by hand stays with its volume. */
   get isTiedToNode(): boolean {
     const services = this.stage.swarm.cluster.view((tx) => tx.find('service', by.all()));
     const constraints = services.flatMap(({ spec }) => spec?.task?.placement?.constraints ?? []);
-    return this.shape.kind === 'spread' && constraints.some((one) => one.startsWith('node.id=='));
+    const isPinned = constraints.some((one) => one.startsWith('node.id=='));
+    const hasJob = this.shape.hasBackups && [...this.replicas.values()].some((count) => count > 1);
+    return this.shape.kind === 'spread' && (isPinned || hasJob);
   }
 
   /** Whether the wanted containers run, and no others. */
@@ -139,6 +142,9 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     const before = new Map(places.map(({ name, node }) => [name, [...(swarm.files(node, name) ?? [])]]));
     const outcome = await super.run(line);
     if (outcome.text.includes('gave up waiting')) this.replaced.clear();
+    // The user does not leave a restore to wait for its switch.
+    if (outcome.text.includes('the restore continues') && this.missing === undefined)
+      await super.run(`${line.replace(/ --(undo|to \S+|allow-empty)/g, '')} --cancel`);
     for (const [, volume = '', undone] of outcome.text.matchAll(RESTORED)) {
       if (undone !== undefined && (await this.rest())) this.checkServed(volume, this.replaced.get(volume) ?? [], line);
       this.replaced.set(volume, before.get(volume) ?? []);

@@ -175,7 +175,8 @@ export class Judge {
   /** The same for a copy that is about to vanish. Nobody can serve a dataset whose last rows were only there. */
   destroys(copy: Copy): void {
     this.discards(copy);
-    this.#destroyed.set(placeOf(copy), { ...copy, files: [...copy.files] });
+    for (const one of this.world.copies().filter(({ files }) => files === copy.files))
+      this.#destroyed.set(placeOf(one), { ...one, files: [...one.files] });
     const others = rowsIn(this.world.copies().flatMap(({ files }) => (files === copy.files ? [] : files)));
     const own = lacking(rowsIn(copy.files), others);
     for (const [dataset, rows] of this.#expected)

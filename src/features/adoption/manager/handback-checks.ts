@@ -49,6 +49,7 @@ export async function withCopiesChecked(
     ({ name, standing }) => plan.unseenVolumes.includes(name) && standing === CopyStanding.CURRENT,
   );
   const losses = [
+    ...plan.losses,
     ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside')),
     ...elsewhere.map((copy) => lossOfUnrecorded(copy, nodeId)),
     ...unseen.map((copy) =>

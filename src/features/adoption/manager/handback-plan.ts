@@ -16,6 +16,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { beingChangedError, nodeName, planMove } from '../../data/manager/rules.js';
 import { servicesIn } from '../../data/manager/stack-volumes.js';
+import { lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import {
   checkOf,
   dataRecord,
@@ -93,6 +94,10 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
       ...(data.services.length === 0 ? placeholders.flatMap(ambiguousNameWarning) : []),
     ],
     unseenVolumes: existing.flatMap(({ record }, at) => (typeof outcomes[at] === 'string' ? record.volume : [])),
+    losses: lossesOfFellows(
+      tx,
+      missing.map(({ record }) => record.volume),
+    ),
     notes: notesOn(tx, data, deps),
     setsCopiesAside: true,
     composeFiles: data.adopted?.composeFiles ?? [],

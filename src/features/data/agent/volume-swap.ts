@@ -44,7 +44,7 @@ export async function swapFiles(
   ];
   const { stamp } = await volumes.stamps.read(name, signal);
   if (stamp?.id !== id) {
-    await checkUnused([name, incoming], volumes, signal);
+    await checkUnused([name, incoming, ...(await boundAlike(name, volumes, signal))], volumes, signal);
     if ((await volumes.inspect(incoming, signal)) === undefined) {
       throw new SwarmError(Code.NOT_FOUND, `volume ${incoming} was removed`);
     }
@@ -72,6 +72,15 @@ export async function removeUnused(name: string, volumes: LocalVolumes, signal: 
   const user = (await volumes.inspect(name, signal))?.users.find(({ isRunning }) => isRunning);
   if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
   await removeWithTasks(name, volumes, signal);
+}
+
+/** The other volumes that are bound to the same directory, as after a stack was renamed. They have the same files. */
+async function boundAlike(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<readonly string[]> {
+  const { directory = '' } = (await volumes.inspect(name, signal)) ?? {};
+  if (directory === '') return [];
+  const bound = (await volumes.list(signal)).filter((one) => one.hasDriver && one.directory === directory);
+  const names = bound.map((one) => one.name);
+  return names.includes(name) ? names.filter((other) => other !== name) : [];
 }
 
 async function checkUnused(names: readonly string[], volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
