@@ -10,6 +10,7 @@ import { placeOf } from '../judge/copies.js';
 import { lacking, rowsIn, rowsText } from '../judge/rows.js';
 import { printed, PROJECT, SERVER_DIRECTORY } from '../takeovers/project.js';
 import type { WritingStage } from '../takeovers/stage.js';
+import { NODES } from '../takeovers/swarm.js';
 import type { ShapedApplication } from './application.js';
 import { composeView, FOLDER, servicesOf, stackFile, takesBackupLabel, type Edits } from './project.js';
 import { isGroup, type Shape } from './shapes.js';
@@ -250,7 +251,7 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     this.home = {
       node: node ?? (this.nodesUp.includes(this.home.node) ? this.home.node : this.pick(this.nodesUp)),
       project: project ?? PROJECT,
-      directory: directory ?? SERVER_DIRECTORY,
+      directory: directory ?? (node === NODES[0] ? this.directory : SERVER_DIRECTORY),
     };
   }
 

@@ -75,6 +75,16 @@ it.each(['pg', SCRATCH])('swaps no files while a container runs on %s', async (u
   expect(files).toEqual({ pg: ['old'], [SCRATCH]: ['new'] });
 });
 
+it('swaps no files of a folder while a container runs on another volume that is bound to it', async () => {
+  const { engine, outcomeOf } = begin(SCRATCH);
+  for (const name of ['pg', 'renamed']) engine.bind(name, '/srv/pg', 'true');
+  engine.filesIn('/srv/pg').push('old');
+  engine.addUser('other', { volumes: ['renamed'], isTask: true, isRunning: () => true });
+  const swap = create(VolumeSwapSchema, { id: 'r', incoming: SCRATCH, aside: ASIDE });
+  expect(await outcomeOf(swapFiles('pg', swap, engine, NEVER))).toContain('container other uses volume renamed');
+  expect(engine.filesIn('/srv/pg')).toEqual(['old']);
+});
+
 describe('a swap', () => {
   function beginSwap() {
     const { engine, outcomeOf } = begin('pg');
