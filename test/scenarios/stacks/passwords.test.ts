@@ -73,12 +73,12 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
 );
 
 describe('a restore', () => {
-  it('warns of nothing if no password has changed, or if its dump sets the new one', async () => {
+  it('says nothing of passwords if none has changed, or if its dump sets the new one', async () => {
     const shop = await PasswordSwarm.start();
     expect(await shop.deploy()).toBe('');
-    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot f0001(?![^]*warning)/);
+    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot f0001(?![^]*password)/);
     await changePassword(shop, 'second');
-    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot d0001(?![^]*warning)/);
+    expect(await shop.restore()).toMatch(/^shop_pg on m1 gets snapshot d0001(?![^]*password)/);
     expect(shop.isLockedOut).toBe(false);
     expect(await shop.restore('--method files')).toMatch(/warning: .*have changed since.*--method dump/);
     expect(await shop.restore('--undo')).toMatch(/warning: .*passwords of its earlier files/);

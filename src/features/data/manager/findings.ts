@@ -131,22 +131,26 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
   if (mode?.case !== 'replicated' || mode.value.replicas !== 1n) return undefined;
   const [last, ...others] = byLastUse(tasks);
   const earlier = others.find(({ slot, nodeId }) => slot === last?.slot && nodeId !== last.nodeId);
-  // No volume can be assigned to a removed node. If its machine joins again, it has another id.
-  if (last === undefined || earlier === undefined || tx.get('node', earlier.nodeId) === undefined) return undefined;
+  if (last === undefined || earlier === undefined) return undefined;
   const volumes = localVolumesOf(earlier).filter((volume) => {
     const record = dataRecord(tx, volume);
     const isDecided = record !== undefined && [record.nodeId, ...record.earlierNodeIds].includes(earlier.nodeId);
     return mountsVolume(service, volume) && !isDecided && !isDeclaredAs(tx, volume, 'memory');
   });
   if (volumes.length === 0) return undefined;
-  const from = nodeName(tx, earlier.nodeId);
+  // No volume can be assigned to a removed node. If its machine joins again, it has another id.
+  const isRemoved = tx.get('node', earlier.nodeId) === undefined;
+  const from = isRemoved ? 'a node that was removed' : nodeName(tx, earlier.nodeId);
+  const first = isRemoved
+    ? 'if that machine still has the files, let it join again, and run'
+    : 'to go back to those files:';
   const to = nodeName(tx, last.nodeId);
   return {
     severity: 'warning',
     code: 'data-left-behind',
     what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
     why: `it has moved to ${to}, and local volumes do not follow; the label ${DATA_LABEL}=stay prevents that`,
-    ...remedy('to go back to those files:', argv`swarmctl data assign ${volumes} --node ${from}`),
+    ...remedy(first, argv`swarmctl data assign ${volumes} --node ${isRemoved ? 'NODE' : from}`),
     sinceMs: createdMs(last),
     event: earlier.id,
   };
