@@ -75,7 +75,7 @@ export function leaderNewsOf(news: NetworkNews): LeaderNews {
     ]),
     removedNodes: removedNodes.map(({ nodeId: id, name, addr }) => ({ id, name, host: addressOf(addr) ?? '' })),
     nodeKey: toBase64(nodeKey),
-    sealedKeys: Object.fromEntries(Object.entries(sealedKeys).map(([id, sealed]) => [id, toBase64(sealed)])),
+    sealedKeys: Object.fromEntries(sealedKeys.map(({ nodeId, sealed }) => [nodeId, toBase64(sealed)])),
   };
 }
 

@@ -139,7 +139,7 @@ describe('an ended task', () => {
     await fixture.put('node', other);
     watcher = await connect('watcher');
     expect(await verdict()).toBe('out');
-    expect(Object.keys((await news())?.sealedKeys ?? {})).toEqual(['other']);
+    expect((await news())?.sealedKeys.map(({ nodeId }) => nodeId)).toEqual(['other']);
   });
 });
 
@@ -161,9 +161,9 @@ describe('a removed node', () => {
     const absent = await connect('absent');
     const nodeKeyOf = ({ last }: Reader<SessionMessage>): Uint8Array => last.networkNews?.nodeKey ?? new Uint8Array();
     absent.cancel();
-    expect((await news())?.sealedKeys).toEqual({});
+    expect((await news())?.sealedKeys).toEqual([]);
     await removeHolder();
-    const sealed = (await news())?.sealedKeys['absent'] ?? new Uint8Array();
+    const sealed = (await news())?.sealedKeys.find(({ nodeId }) => nodeId === 'absent')?.sealed ?? new Uint8Array();
     expect(openKeys(nodeKeyOf(absent), sealed)).toMatchObject([{ subsystem: 'networking:gossip', lamportTime: 1n }]);
     expect(openKeys(nodeKeyOf(holder), sealed)).toBeUndefined();
   });

@@ -1,5 +1,6 @@
 import {
   create,
+  KeysForNodeSchema,
   msFromTimestamp,
   nameOf,
   NetworkNewsSchema,
@@ -8,6 +9,7 @@ import {
   serviceNetworks,
   taskNetworks,
   type Cluster,
+  type KeysForNode,
   type LostNode,
   type NetworkNews,
   type Node,
@@ -93,12 +95,12 @@ function mayStandIn(task: Task, service: Service | undefined): boolean {
 }
 
 /** A node whose tasks were orphaned gets no keys. They are listed only until it has dropped out of the gossip. */
-function sealedKeys(nodes: readonly Node[], { cluster, hasSession }: NewsFacts): Record<string, Uint8Array> {
+function sealedKeys(nodes: readonly Node[], { cluster, hasSession }: NewsFacts): KeysForNode[] {
   const secret = managersSecretOf(cluster);
-  if (cluster === undefined || secret === '') return {};
+  if (cluster === undefined || secret === '') return [];
   const lostIds = new Set(cluster.lostNodes.map(({ nodeId }) => nodeId));
   const absent = nodes.filter((node) => !hasSession(node.id) && !lostIds.has(node.id) && hasAbility(node, SINCE_0_15));
-  return Object.fromEntries(
-    absent.map(({ id }) => [id, sealKeys(nodeKeyOf(secret, id), cluster.networkBootstrapKeys)]),
+  return absent.map(({ id }) =>
+    create(KeysForNodeSchema, { nodeId: id, sealed: sealKeys(nodeKeyOf(secret, id), cluster.networkBootstrapKeys) }),
   );
 }

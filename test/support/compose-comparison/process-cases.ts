@@ -135,7 +135,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
   },
   'the processes of the host': {
     services: { collector: { pid: 'host' } },
-    observations: [inside('pidof dockerd >/dev/null && echo seen', 'seen')],
+    observations: [inside('cat /proc/[0-9]*/comm 2>/dev/null | grep -x dockerd | head -1', 'dockerd')],
   },
   'a device, and limits under deploy': {
     services: {
