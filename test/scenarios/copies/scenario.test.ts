@@ -15,3 +15,11 @@ it(`no shape loses a row without a warning (${SEEDS.map((seed) => `seed ${seed}`
   const wanted = REPLAYED === undefined ? ['warnings', 'stepsBack', 'deletions', 'remedies'] : ['rows'];
   expect([...happened]).toEqual(expect.arrayContaining(wanted));
 });
+
+it.each([
+  ['a new group in which only some members find their data', 6587],
+  ['a service that is created again with too many replicas to keep the volume of its image', 6696],
+])('warns of %s (seed %i)', async (_, seed) => {
+  const { seen } = await runCopies({ seed, tailLines: 60 });
+  expect(seen?.stepsBack).toBeGreaterThan(0);
+});

@@ -27,6 +27,7 @@ import { checkPreviewFlag } from '../../previews/model/renewal.js';
 import type { BuiltImages } from '../model/builds.js';
 import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
+import { lossesOfEmptyMembers } from '../model/empty-members.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
 import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
@@ -327,7 +328,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
     steps = steps.filter(({ action, reason }) => action !== PlannedStep_Action.KEEP || reason !== '');
   }
-  steps = withLosses(steps, translated.losses);
+  steps = withLosses(steps, [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)]);
   const replaced = new Set([
     ...specs.map((spec) => nameOf({ spec })),
     ...steps.flatMap(({ action, name }) => (action === PlannedStep_Action.REMOVE ? name : [])),

@@ -57,14 +57,45 @@ export function lossesOfFellows(tx: ReadTransaction, volumes: readonly string[])
   return [...endangered].flatMap(([fellow, volume]) => {
     const record = dataRecord(tx, fellow);
     if (record === undefined) return [];
-    const hostname = homeName(record, tx.get('node', record.nodeId));
-    return create(DataLossSchema, {
-      fate: DataLoss_Fate.DELETED,
-      name: fellow,
-      hostname,
-      isUncertain: true,
-      text: `${fellow} on ${hostname} LOSES its data too if the member with ${volume} is the primary: ${NOT_AS_PRIMARY}`,
+    return lossOfFellow(fellow, homeName(record, tx.get('node', record.nodeId)), volume);
+  });
+}
+
+/**
+ * What the members of new groups may lose, because some of them find their data and another starts empty. A member that
+ * joins an existing group is no such danger, because that group has its primary.
+ * @param holderOf the name of the node that has a volume; undefined if the volume starts empty.
+ */
+export function lossesOfNewGroups(
+  created: readonly Service[],
+  existing: readonly Service[],
+  holderOf: (volume: string) => string | undefined,
+): DataLoss[] {
+  const losses = created.flatMap((service) => {
+    const container = containerOfSpec(service.spec?.task);
+    if (container === undefined || memberOf(service) === undefined) return [];
+    if (startsPatroni(service) || fellowMembers(service, existing).length > 0) return [];
+    const group = [service, ...fellowMembers(service, created)];
+    return writtenMounts(container).flatMap(({ target, database }) => {
+      const volumes = group.flatMap((member) => volumesAt(member, target));
+      const empty = volumes.find((volume) => holderOf(volume) === undefined);
+      if (empty === undefined || database?.name === 'etcd') return [];
+      return volumesAt(service, target).flatMap((volume) => {
+        const hostname = holderOf(volume);
+        return hostname === undefined ? [] : lossOfFellow(volume, hostname, empty);
+      });
     });
+  });
+  return [...new Map(losses.map((loss) => [loss.name, loss])).values()];
+}
+
+function lossOfFellow(fellow: string, hostname: string, volume: string): DataLoss {
+  return create(DataLossSchema, {
+    fate: DataLoss_Fate.DELETED,
+    name: fellow,
+    hostname,
+    isUncertain: true,
+    text: `${fellow} on ${hostname} LOSES its data too if the member with ${volume} is the primary: ${NOT_AS_PRIMARY}`,
   });
 }
 

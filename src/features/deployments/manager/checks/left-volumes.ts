@@ -1,10 +1,12 @@
-import { containerOfSpec, isJob, Mount_Type, nameOf, type Service } from '../../../../api/index.js';
+import { containerOfSpec, isJob, Mount_Type, nameOf, stackOf, type Service } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { isDeclared } from '../../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
 import {
   byLastUse,
   dataRecord,
+  dataRecords,
+  declaresMountAt,
   keepsImageVolumes,
   localVolumesOf,
   outdatedFolder,
@@ -39,6 +41,28 @@ export function leftVolumes(change: Change): readonly Problem[] {
       .flatMap((volume) => lossesOf(change, succession, volume)),
   );
   return [...new Map(losses.map((one) => [`${one.loss?.name} ${one.loss?.hostname}`, one])).values()];
+}
+
+/**
+ * Finds the volumes of an image that a removed service has kept, if that service is created again in a form that keeps
+ * none, as with several replicas.
+ */
+export function unusedKeptVolumes(change: Change): readonly Problem[] {
+  const created = writtenServices(change).filter(
+    ({ old, next }) => old === undefined && keepsRunning(next) && !keepsImageVolumes(next.spec),
+  );
+  if (created.length === 0) return [];
+  return dataRecords(change.tx).flatMap((record) => {
+    const { volume, keptFor } = record;
+    if (keptFor === undefined) return [];
+    const { service, stack, target } = keptFor;
+    const next = created.find(({ name }) => name === service)?.next;
+    if (next === undefined || stackOf(next.spec) !== stack || declaresMountAt(next.spec?.task, target)) return [];
+    if (new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0) return [];
+    const advice = { text: `to keep it, deploy one replica, or mount it by its name at ${target}`, command: '' };
+    const loss = leftCopy(change, record, `${service} starts without it`, advice);
+    return loss === undefined ? [] : { service, text: loss.text, loss };
+  });
 }
 
 /** A new service counts as the successor of a removed one if it mounts a volume at the same path, or runs its image. */
