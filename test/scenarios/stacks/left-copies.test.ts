@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 
 import { isOnNode, isRunnable, serviceNameOf } from '../../../src/api/index.js';
 import { dataRecords, spreadRecords } from '../../../src/features/data/model/index.js';
+import { deploymentsOf } from '../../../src/features/stacks/model/index.js';
 import { by } from '../../../src/store/index.js';
-import type { ComposeFile } from '../takeovers/project.js';
+import { printed, type ComposeFile } from '../takeovers/project.js';
 import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
 
 const ONE_PER_NODE = { max_replicas_per_node: 1 };
@@ -142,6 +143,23 @@ describe('a spread service with one name for its volumes', () => {
     expect(said.match(/warning: shop_kv on \w+/g)).toEqual([`warning: shop_kv on ${before[0]}`]);
   });
 
+  it.each(['service scale shop_kv=1', 'data forget shop_kv'])(
+    'runs again after "%s", which the doctor advises if an assignment leaves a replica no node',
+    async (command) => {
+      const { swarm, deploy, run, places } = await start();
+      await deploy(spread(2));
+      const [, second = ''] = places();
+      await run(`data assign shop_kv --node ${second} --yes`);
+      await swarm.cluster.step(90_000);
+      expect(places()).toEqual([second]);
+      expect((await swarm.run('cluster doctor')).text).toContain(`swarmctl ${command}`);
+      await run(command);
+      await swarm.cluster.step(10_000);
+      expect(places()).toContain(second);
+      expect(places()).toHaveLength(command.includes('forget') ? 2 : 1);
+    },
+  );
+
   it('leaves nothing when the stack is removed with its volumes', async () => {
     const { swarm, deploy, run } = await start();
     await deploy(spread(1));
@@ -149,6 +167,30 @@ describe('a spread service with one name for its volumes', () => {
     await run('stack rm shop --volumes --yes');
     expect(NODES.filter((node) => swarm.files(node, 'shop_kv') !== undefined)).toEqual([]);
     expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords.all(tx)])).toEqual([]);
+  });
+});
+
+describe('a stack that is removed and deployed again', () => {
+  it('has no way back to a revision whose network is gone', async () => {
+    const { swarm, deploy, run } = await start();
+    const wayBack = () => swarm.cluster.view((tx) => deploymentsOf(tx, 'shop').at(-1)?.wayBack);
+    await deploy(kvFile());
+    await deploy(kvFile({ replicas: 2 }));
+    expect(wayBack()).toBe(1);
+    await run('stack rm shop');
+    await deploy(kvFile());
+    expect(wayBack()).toBe(0);
+  });
+
+  it('runs with its volume, if it was taken over on a node that has left', async () => {
+    const { swarm, deploy, run, places } = await start();
+    await swarm.cluster.wait(swarm.compose('w2').up(printed(spread(1), 'shop', '/srv/shop'), '/srv/shop'));
+    await deploy(spread(1), 'shop', '--yes --adopt=shop@w2');
+    await run('stack rm shop');
+    await run('data move shop_kv --to w3');
+    await run('node rm w2 --force');
+    await deploy(spread(1));
+    expect(places()).toEqual(['w3']);
   });
 });
 

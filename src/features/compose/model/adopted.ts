@@ -8,6 +8,7 @@ import { noteNodeFiles, type CheckoutPaths, type KeptMount } from './node-files.
 import { mountedPayloads } from './payloads.js';
 import {
   deployedImage,
+  deployedPinOf,
   isConstrained,
   isSpread,
   namesItsNode,
@@ -169,7 +170,7 @@ function withRunningImage(
  * Pins a service that was taken over to the project's node, if the service has files there and its `deploy.placement`
  * allows other nodes. Compose ignored that placement, but in a swarm it could move the tasks away from their files.
  */
-function onProjectNode(member: NamedService, { services }: AdoptedProject, deployTarget: DeployTarget): ProjectService {
+function onProjectNode(member: NamedService, adopted: AdoptedProject, deployTarget: DeployTarget): ProjectService {
   const { name, service } = member;
   const { deploy } = service;
   const movesWithTask = ({ source = '', read_only, 'x-on-node': isOnNode }: Mount): boolean =>
@@ -179,7 +180,11 @@ function onProjectNode(member: NamedService, { services }: AdoptedProject, deplo
   const mayLeaveFiles = isSpread(member)
     ? hasPath || localVolumesOf(member).length > 0
     : hasPath && isConstrained(member);
-  if (!mayLeaveFiles || !services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
-  const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${projectNodeIdOf(deployTarget)}`];
+  if (!mayLeaveFiles || !adopted.services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
+  // Once the project's node has left the swarm, the volumes may be anywhere, and a new pin could exclude their node.
+  const hasVolumesElsewhere = !hasPath && !deployTarget.hostnames.has(adopted.nodeId);
+  const nodeId = hasVolumesElsewhere ? deployedPinOf(member, deployTarget) : projectNodeIdOf(deployTarget);
+  if (nodeId === undefined) return service;
+  const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${nodeId}`];
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
 }

@@ -1,4 +1,12 @@
-import { VolumeTrouble, type DataRecord, type Finding, type Task } from '../../../api/index.js';
+import {
+  isOnNode,
+  isRunnable,
+  nameOf,
+  VolumeTrouble,
+  type DataRecord,
+  type Finding,
+  type Task,
+} from '../../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { hasMajority, membersWith, objectsIn } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -7,6 +15,7 @@ import {
   copiesOf,
   dataOfTask,
   homeName,
+  needsCopyOnEachNode,
   nodeTrouble,
   rejoinedAs,
   servicesOf,
@@ -73,7 +82,27 @@ export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: LastBackup
       volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record) ?? nodeRemedy(tx, record, backupOf);
     if (found !== undefined) return remedy(found);
   }
-  return undefined;
+  return fullNodeRemedy(tx, task);
+}
+
+/**
+ * For a replica of a spread service whose volume a user has assigned to a node. All replicas must then run there, but
+ * the service's limit of replicas per node may not allow that.
+ */
+function fullNodeRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
+  const service = tx.get('service', task.serviceId);
+  const limit = Number(task.spec?.placement?.maxReplicas ?? 0n);
+  const record = dataOfTask(tx, task).find(({ volume }) => needsCopyOnEachNode(tx, volume));
+  if (service === undefined || record === undefined || limit === 0 || task.nodeId !== '') return undefined;
+  const replicas = tx.find('task', by.service(service.id)).filter((one) => isOnNode(one) && isRunnable(one));
+  if (replicas.filter(({ nodeId }) => nodeId === record.nodeId).length < limit) return undefined;
+  const home = homeName(record, tx.get('node', record.nodeId));
+  return remedy(
+    `to run only the replicas that fit on ${home}:`,
+    argv`swarmctl service scale ${`${nameOf(service)}=${limit}`}`,
+    'to run the others on other nodes, whose copies may be older or EMPTY:',
+    argv`swarmctl data forget ${record.volume}`,
+  );
 }
 
 function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Trouble | undefined {

@@ -3,6 +3,7 @@ import {
   create,
   isJob,
   nameOf,
+  serviceNetworks,
   ServiceSchema,
   VersionSchema,
   withLabels,
@@ -18,7 +19,7 @@ import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../
 import { looksRenamed, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
 import { withProxyNetwork } from '../../../proxy/model/index.js';
-import { asFallback, referencedIds, withCurrentNames } from '../../../secret-versions/manager/index.js';
+import { asFallback, referencedIds, referencesOf, withCurrentNames } from '../../../secret-versions/manager/index.js';
 import {
   failedUpdateMs,
   revisionsOf,
@@ -79,9 +80,11 @@ export function defaultTarget(
  * restored service needs. `--prune` is not advised if it would remove a database.
  */
 export function undoTarget(
-  revisions: readonly StackRevision[],
+  tx: ReadTransaction,
+  stack: string,
   services: readonly Service[],
 ): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
+  const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
   // If the last deployment was itself a rollback, the revision that ran before it undoes it. `defaultTarget` would lead
   // even further back.
@@ -89,11 +92,25 @@ export function undoTarget(
   const last = isRollback
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
     : defaultTarget(revisions, services);
-  const target = last === undefined || matchesServices(last, services) ? undefined : last;
+  const isUseless = last === undefined || matchesServices(last, services) || usesRemovedObject(tx, last);
+  const target = isUseless ? undefined : last;
   const kept = target === undefined ? [] : rollbackChanges(target, services).kept;
   const needsPrune =
     target !== undefined && kept.some((service) => !isJob(service)) && !losesDatabase(kept, target, revisions);
   return { wayBack: target?.number ?? 0, wayBackPrunes: needsPrune };
+}
+
+/**
+ * Whether a rollback to the revision would be refused because a network, secret or config has been removed since. That
+ * is so for all earlier revisions if a stack is removed, and deployed again before its history is deleted.
+ */
+function usesRemovedObject(tx: ReadTransaction, revision: StackRevision): boolean {
+  const specs = servicesIn(revision).flatMap((service) => (isJob(service) ? [] : (service.spec ?? [])));
+  return specs.some(
+    (spec) =>
+      serviceNetworks(spec).some(({ target }) => tx.get('network', target) === undefined) ||
+      referencesOf(spec).some(({ table, id }) => tx.get(table, id) === undefined),
+  );
 }
 
 /**
