@@ -139,7 +139,7 @@ describe('a leader', () => {
     await group.until(proposed);
   });
 
-  it('hands over when its disk hangs for half a minute', async () => {
+  it('hands over when its disk hangs for three seconds, while the others have stored the entry', async () => {
     await groupOf(ABC);
     const { node, store } = group.process('a');
     const { disk } = group.machine('a');
@@ -147,7 +147,7 @@ describe('a leader', () => {
     const held = new Promise<void>((resolve) => (release = resolve));
     disk.intercept = ({ kind }) => (kind === 'sync' ? held : undefined);
     proposeCreation(node, store, 'c1').catch(() => undefined);
-    await group.clock.advance(29_000);
+    await group.clock.advance(2_900);
     expect(node.status().role).toBe('leader');
     await group.clock.runUntil(() => node.status().role !== 'leader', 5_000);
     expect(await group.elected()).not.toBe('a');

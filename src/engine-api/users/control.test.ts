@@ -121,7 +121,7 @@ describe('the control connection', () => {
     }
     expect([...answers.keys()].sort().join(' ')).toBe(
       'Check CheckService ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
-        `ListConfigs ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
+        `ListConfigs ListCopies ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
         'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',
     );
