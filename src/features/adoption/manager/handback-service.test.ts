@@ -91,7 +91,8 @@ function addService(stack: string): Promise<unknown> {
 
 function handbacks() {
   const deps = { store, clock, log: SILENT_LOGGER, obstacleOn: () => undefined, lastBackups: () => () => undefined };
-  const service = handbackService({ deps, claims: { claim } } as unknown as Parameters<typeof handbackService>[0]);
+  const parts = { deps, claims: { claim }, copies: { find: async () => ({ copies: [] }) } };
+  const service = handbackService(parts as unknown as Parameters<typeof handbackService>[0]);
   return createClient(Handbacks, new LocalChannel([service], () => MANAGER, { clock }));
 }
 
