@@ -72,7 +72,7 @@ export async function runEngine(
     ...(machine === undefined ? {} : { machine: machine.engine }),
     prunes,
     volumes,
-    claimAttachment: async (taskId, inner) => deps.executor.attachment?.(taskId, inner),
+    takeAttachment: async (taskId, inner) => deps.executor.attachment?.(taskId, inner),
     joinedNetworks: () => deps.executor.joinedNetworks?.() ?? [],
     serveControl: (input, client) => {
       const offer = users()?.controlFor(client);

@@ -1,7 +1,7 @@
 import type { Executor } from '../agent/index.js';
 import type { GenericResource } from '../api/index.js';
 import type { Clock, Logger, Random } from '../base/index.js';
-import type { Allowed } from '../executors/docker/grants.js';
+import type { Allowed } from '../executors/docker/containers/grants.js';
 import type { GivenAddresses } from '../overlay/index.js';
 import type { EngineTls } from '../platform/index.js';
 import type { NetworkProcess } from '../platform/network-process/client.js';

@@ -146,9 +146,9 @@ async function maskedRows({ control, call }: ControlAccess, stack: Stack): Promi
     tasksOf: (id: string) => byService.get(id) ?? [],
   };
   const ranks = startRanks(stack.services);
-  const withWitness = (member: DeployedService): DeployedService => {
-    const witness = failedTaskOf(member, quoted.tasksOf(member.serviceId));
-    return { ...member, endedTaskIds: witness === undefined ? [] : [witness.id] };
+  const withWitness = (deployed: DeployedService): DeployedService => {
+    const witness = failedTaskOf(deployed, quoted.tasksOf(deployed.serviceId));
+    return { ...deployed, endedTaskIds: witness === undefined ? [] : [witness.id] };
   };
   return deployments
     .map((one) => hiddenDeployment(quoted, one))

@@ -12,6 +12,7 @@ import {
 } from '../base/index.js';
 import { generateUnlockKey, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
+import { firstNodeOf } from '../features/data/model/index.js';
 import { withPortWait } from '../features/proxy/model/port-wait.js';
 import { startGate } from '../features/start-order/manager/start-order.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
@@ -20,7 +21,7 @@ import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork 
 import { CsiManager } from './csi/index.js';
 import { KeyManager } from './key-manager/index.js';
 import { NO_CLUSTER } from './no-cluster.js';
-import { createOrchestrators, type PortWaitRule } from './orchestrator/index.js';
+import { createOrchestrators, type FirstNodeRule, type PortWaitRule } from './orchestrator/index.js';
 import { RoleManager } from './role-manager/index.js';
 
 /** Settings that the first manager gives a new cluster. */
@@ -61,8 +62,9 @@ export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<
   const { store, clock, random, log, group, supervisor } = deps;
   const base = { store, clock, random, log };
   const portWaitRule: PortWaitRule = (tx, task) => contained(supervisor, 'proxy', () => withPortWait(tx, task)) ?? task;
+  const firstNodeRule: FirstNodeRule = (tx, service) => contained(supervisor, 'data', () => firstNodeOf(tx, service));
   const components: readonly Component[] = [
-    ...createOrchestrators({ ...base, supervisor, startGate, portWaitRule }),
+    ...createOrchestrators({ ...base, supervisor, startGate, portWaitRule, firstNodeRule }),
     new KeyManager(base),
     new RoleManager({ ...base, group }),
     new CsiManager({ store, clock, log, plugins: deps.csiPlugins ?? NO_CSI_PLUGINS }),

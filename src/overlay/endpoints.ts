@@ -92,12 +92,14 @@ export class Endpoints {
 type Owner = NonNullable<LocalEndpoint['owner']>;
 
 /** A replacement may wait here with the same address. Of the tasks that have not started, the oldest starts next. */
-function ownerOf(endpointId: string, claimants: readonly Owner[]): Owner | undefined {
-  if (claimants.length < 2) return claimants[0];
-  const unstarted = claimants
+function ownerOf(endpointId: string, candidates: readonly Owner[]): Owner | undefined {
+  if (candidates.length < 2) return candidates[0];
+  const unstarted = candidates
     .filter(({ attachment }) => attachment.endpoint === undefined)
     .sort((a, b) => (a.task.heirSinceMs ?? 0) - (b.task.heirSinceMs ?? 0));
-  return claimants.find(({ attachment }) => attachment.endpoint?.id === endpointId) ?? unstarted[0] ?? claimants.at(-1);
+  return (
+    candidates.find(({ attachment }) => attachment.endpoint?.id === endpointId) ?? unstarted[0] ?? candidates.at(-1)
+  );
 }
 
 function addressKey({ networkId, address }: Pick<Endpoint, 'networkId' | 'address'>): string {

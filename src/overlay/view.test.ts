@@ -49,10 +49,10 @@ it('uses a task that is not healthy yet only while its service has no healthy on
 });
 
 it('gives an address to the younger of two tasks, unless its node is silent', () => {
-  const claimants = [1, 2].map((heirSinceMs) => testEndpoint(BLUE, 5, { heirSinceMs }));
-  expect(viewWith(claimants).hosts).toEqual(['192.0.2.2']);
-  expect(viewWith(claimants, (node) => node === '1').hosts).toEqual([]);
-  expect(viewWith(claimants.toReversed()).hosts).toEqual([]);
+  const candidates = [1, 2].map((heirSinceMs) => testEndpoint(BLUE, 5, { heirSinceMs }));
+  expect(viewWith(candidates).hosts).toEqual(['192.0.2.2']);
+  expect(viewWith(candidates, (node) => node === '1').hosts).toEqual([]);
+  expect(viewWith(candidates.toReversed()).hosts).toEqual([]);
 });
 
 it('resolves a name to the tasks while one of them has the virtual address', () => {

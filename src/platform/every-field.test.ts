@@ -12,7 +12,7 @@ import {
   Privileges_SeccompOpts_SeccompMode,
   durationFromMs,
 } from '../api/index.js';
-import { createRequest } from '../executors/docker/container-config.js';
+import { createRequest } from '../executors/docker/containers/container-config.js';
 import { NEVER, NO_DEPENDENCIES, World, shell, type taskOf } from '../executors/process/process.test-helper.js';
 
 type Container = Parameters<typeof taskOf>[0];

@@ -21,7 +21,7 @@ const service = (id: string, name: string) =>
   });
 
 describe('a store without a proposer', () => {
-  it('commits at once, stamps objects and freezes them', async () => {
+  it('commits at once, gives objects a version and freezes them', async () => {
     const store = new MemoryStore({}, { clock: fakeClock() });
     const watch = store.watch();
     await store.update((tx) => tx.create('node', create(NodeSchema, { id: 'n1', description: { hostname: 'Alpha' } })));

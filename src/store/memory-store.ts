@@ -34,7 +34,7 @@ import {
 } from './store.js';
 import { Table, type StoredObject } from './table.js';
 import { SNAPSHOT_LISTS, TABLE_NAMES, type Objects, type TableName } from './tables.js';
-import { Transaction, type HeadTables, type Stamp } from './transaction.js';
+import { Transaction, type HeadTables, type Versioning } from './transaction.js';
 
 export interface MemoryStoreOptions {
   /** Events that may wait for a subscriber that has no limit of its own. Default 1,000,000. */
@@ -130,7 +130,7 @@ export class MemoryStore implements ReplicatedStore {
   #update<T>(change: (tx: WriteTransaction) => T): Promise<T> {
     try {
       this.#settleWriter();
-      const transaction = new Transaction(this.#head, this.#stamp());
+      const transaction = new Transaction(this.#head, this.#versioning());
       const result = this.#run(transaction, change);
       transaction.close();
       const { changes } = transaction;
@@ -237,7 +237,7 @@ export class MemoryStore implements ReplicatedStore {
     };
   }
 
-  #stamp(): Stamp {
+  #versioning(): Versioning {
     const index = this.#proposer === undefined ? this.#version + 1n : this.#proposer.headIndex();
     const now = Object.freeze(timestampFromMs(this.#clock.nowMs()));
     const version = Object.freeze(create(VersionSchema, { index }));
@@ -336,7 +336,7 @@ export class MemoryStore implements ReplicatedStore {
       open: (writer) => {
         this.#settleWriter();
         this.#writer = writer;
-        return new Transaction(this.#head, this.#stamp());
+        return new Transaction(this.#head, this.#versioning());
       },
       run: (transaction, change) => this.#run(transaction, change),
       submit: (changes, encoded) => this.#submit(changes, encoded),

@@ -14,7 +14,7 @@ export interface ProposalOutcome {
  */
 export interface Proposer {
   /**
-   * Index of the newest entry in the log, committed or not. The store stamps it on the objects of the next transaction
+   * Index of the newest entry in the log, committed or not. The store writes it into the objects of the next transaction
    * as their version. SwarmKit uses the last committed index.
    */
   headIndex(): bigint;

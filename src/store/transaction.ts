@@ -16,7 +16,7 @@ const TABLES: ReadonlySet<string> = new Set(TABLE_NAMES);
 export type HeadTables = ReadonlyMap<TableName, HeadTable<StoredObject>>;
 
 /** The meta that a transaction writes into the objects that it changes. */
-export interface Stamp {
+export interface Versioning {
   /** Meta of a new object. A changed object gets it too, but keeps its time of creation. */
   readonly meta: Meta;
   /** Whether an update must carry the stored version. */
@@ -32,7 +32,7 @@ export class Transaction implements WriteTransaction {
 
   constructor(
     readonly tables: HeadTables,
-    readonly stamp: Stamp | undefined,
+    readonly versioning: Versioning | undefined,
   ) {}
 
   get<T extends TableName>(table: T, id: string): Objects[T] | undefined {
@@ -52,8 +52,8 @@ export class Transaction implements WriteTransaction {
     if (table === 'resource') this.#checkKind(object as Objects['resource']);
     this.#checkName(table, object);
     if (this.#table(table).get(object.id) !== undefined) throw storeError('exists', table, { id: object.id });
-    const stamped = this.stamp === undefined ? object : { ...object, meta: this.stamp.meta };
-    this.#change({ table, id: object.id, old: undefined, new: deepFreeze(stamped) });
+    const versioned = this.versioning === undefined ? object : { ...object, meta: this.versioning.meta };
+    this.#change({ table, id: object.id, old: undefined, new: deepFreeze(versioned) });
   }
 
   update<T extends TableName>(table: T, object: Objects[T]): void {
@@ -63,7 +63,7 @@ export class Transaction implements WriteTransaction {
     const old = this.#table(table).get(object.id);
     if (old === undefined) throw storeError('not-found', table, { id: object.id });
     this.#checkSequence(table, old, object);
-    this.#change({ table, id: object.id, old, new: freezeChanged(this.#stamped(old, object), old) });
+    this.#change({ table, id: object.id, old, new: freezeChanged(this.#withMeta(old, object), old) });
   }
 
   remove(table: TableName, id: string): void {
@@ -97,19 +97,22 @@ export class Transaction implements WriteTransaction {
     this.changes.push(change);
   }
 
-  #stamped(old: StoredObject, object: StoredObject): StoredObject {
-    if (this.stamp === undefined) return object;
+  #withMeta(old: StoredObject, object: StoredObject): StoredObject {
+    if (this.versioning === undefined) return object;
     const createdAt = old.meta?.createdAt ?? object.meta?.createdAt;
-    return { ...object, meta: createdAt === undefined ? this.stamp.meta : this.#metaSince(createdAt, this.stamp) };
+    return {
+      ...object,
+      meta: createdAt === undefined ? this.versioning.meta : this.#metaSince(createdAt, this.versioning),
+    };
   }
 
-  #metaSince(createdAt: NonNullable<Meta['createdAt']>, { meta }: Stamp): Meta {
+  #metaSince(createdAt: NonNullable<Meta['createdAt']>, { meta }: Versioning): Meta {
     if (this.#updatedMeta?.createdAt !== createdAt) this.#updatedMeta = deepFreeze({ ...meta, createdAt });
     return this.#updatedMeta;
   }
 
   #checkSequence(table: TableName, old: StoredObject, object: StoredObject): void {
-    if (this.stamp?.checkSequence !== true) return;
+    if (this.versioning?.checkSequence !== true) return;
     const stored = old.meta?.version?.index ?? 0n;
     if (stored !== (object.meta?.version?.index ?? 0n)) {
       throw storeError('out-of-sequence', table, { id: object.id, stored: String(stored) });

@@ -23,16 +23,20 @@ test.each([
   );
 });
 
-test('claims take named units and give them back', () => {
+test('reservations take named units and give them back', () => {
   const pool = new GenericResourcePool(parseGenericResources('gpu=a,gpu=b,gpu=c,fpga=2'));
-  const claimed = pool.claim([discreteResource('gpu', 1n), discreteResource('gpu', 1n), discreteResource('fpga', 2n)]);
-  expect(claimed).toEqual([namedResource('gpu', 'a'), namedResource('gpu', 'b'), discreteResource('fpga', 2n)]);
+  const reserved = pool.reserve([
+    discreteResource('gpu', 1n),
+    discreteResource('gpu', 1n),
+    discreteResource('fpga', 2n),
+  ]);
+  expect(reserved).toEqual([namedResource('gpu', 'a'), namedResource('gpu', 'b'), discreteResource('fpga', 2n)]);
   expect(pool.available('gpu')).toBe(1n);
   expect(pool.fits([discreteResource('gpu', 2n)])).toBe(false);
   expect(pool.fits([discreteResource('gpu', 1n)])).toBe(true);
   expect(pool.fits([discreteResource('fpga', 1n)])).toBe(false);
   expect(pool.fits([discreteResource('unknown', 1n)])).toBe(false);
-  pool.release(claimed);
+  pool.release(reserved);
   expect(pool.available('gpu')).toBe(3n);
   expect(pool.available('fpga')).toBe(2n);
 });

@@ -86,14 +86,14 @@ export class GenericResourcePool {
   }
 
   /** Takes what is reserved and returns the units: names where the node offers names. Call only if it fits. */
-  claim(reservations: readonly GenericResource[]): readonly GenericResource[] {
-    const claimed: GenericResource[] = [];
+  reserve(reservations: readonly GenericResource[]): readonly GenericResource[] {
+    const reserved: GenericResource[] = [];
     for (const reservation of reservations) {
       const units = this.#unitsFor(reservation);
       this.take(units);
-      claimed.push(...units);
+      reserved.push(...units);
     }
-    return claimed;
+    return reserved;
   }
 
   /** Takes exactly these units, e.g. those of a task that already runs. Ignores unknown ones. */

@@ -46,7 +46,7 @@ export function translatorEngine(
     log,
     systemInfo: async () => system,
     rootIssuer: () => ({ certIssuerSubject: new Uint8Array(), certIssuerPublicKey: new Uint8Array() }),
-    claimAttachment: async () => undefined,
+    takeAttachment: async () => undefined,
     joinedNetworks: () => [],
   };
   const routes = engineRoutes(context, new EventLog({ node, clock, log }));

@@ -44,7 +44,7 @@ export function CronJobs({ nowMs, filter }: ViewProps & { readonly filter: strin
 
 /** What the page of a cron job has instead of tasks. */
 export function CronJob({ swarm, nowMs, service }: ViewProps & { readonly service: ServiceRow }): JSX.Element {
-  const stamp = [service.version, ...runsOf(swarm, service).map((run) => run.id + serviceKind(swarm, run))].join();
+  const refreshKey = [service.version, ...runsOf(swarm, service).map((run) => run.id + serviceKind(swarm, run))].join();
   const page = ([job]: readonly CronJobRow[]): JSX.Element => {
     if (job === undefined) return <></>;
     return (
@@ -60,7 +60,7 @@ export function CronJob({ swarm, nowMs, service }: ViewProps & { readonly servic
     );
   };
   return (
-    <Asked key={service.id} path={`/cron?id=${service.id}`} stamp={stamp}>
+    <Asked key={service.id} path={`/cron?id=${service.id}`} refreshKey={refreshKey}>
       {page}
     </Asked>
   );

@@ -27,12 +27,12 @@ const TONES: Readonly<Record<DeploymentRow['state'] | DeployedRow['state'], Tone
 
 type DeploymentProps = ObjectProps & { readonly deployment: ListedDeployment };
 
-/** What the page of a stack asks for, or why it cannot be read. A new `stamp` has it read at once. */
-export function useStackDetail(stack: string, stamp: string): StackDetail | string | undefined {
+/** What the page of a stack asks for, or why it cannot be read. A new `refreshKey` has it read at once. */
+export function useStackDetail(stack: string, refreshKey: string): StackDetail | string | undefined {
   const [isRunning, setRunning] = useState(false);
   const answer = usePolled<StackDetail | string>(
     `/stack?id=${encodeURIComponent(stack)}`,
-    { periodMs: isRunning ? RUNNING_MS : IDLE_MS, firstMs: RUNNING_MS, stamp: `${stamp} ${isRunning}` },
+    { periodMs: isRunning ? RUNNING_MS : IDLE_MS, firstMs: RUNNING_MS, refreshKey: `${refreshKey} ${isRunning}` },
     (reason) => reason,
   );
   useEffect(() => setRunning(typeof answer === 'object' && answer.deployments[0]?.state === 'running'), [answer]);

@@ -20,8 +20,8 @@ export function Networks({ swarm, filter }: ViewProps & { readonly filter: strin
     missing,
   }));
   const wanted = parseFilter(filter);
-  const members = membersOf(swarm);
-  const inside = ({ id }: NetworkRow): readonly ServiceRow[] => members.get(id) ?? [];
+  const attached = servicesByNetwork(swarm);
+  const inside = ({ id }: NetworkRow): readonly ServiceRow[] => attached.get(id) ?? [];
   const found = [...swarm.networks.values()].filter((network) =>
     fits(wanted, { service: [network.name, ...inside(network).map(({ name }) => name)], state: [network.driver] }),
   );
@@ -75,13 +75,13 @@ function Free({ use }: { readonly use: NetworkUse | undefined }): JSX.Element {
 }
 
 /** The services of each network. Published ports lead into the ingress network. */
-function membersOf(swarm: Swarm): ReadonlyMap<string, readonly ServiceRow[]> {
-  const members = new Map<string, ServiceRow[]>(Array.from(swarm.networks.keys(), (id) => [id, []]));
+function servicesByNetwork(swarm: Swarm): ReadonlyMap<string, readonly ServiceRow[]> {
+  const attached = new Map<string, ServiceRow[]>(Array.from(swarm.networks.keys(), (id) => [id, []]));
   const ingress = [...swarm.networks.values()].filter(({ isIngress }) => isIngress === true).map(({ id }) => id);
   for (const service of listedServices(swarm)) {
     const isPublished = service.ports.some((port) => !port.endsWith('node'));
     const ids = new Set([...service.networks, ...(isPublished ? ingress : [])]);
-    for (const id of ids) members.get(id)?.push(service);
+    for (const id of ids) attached.get(id)?.push(service);
   }
-  return members;
+  return attached;
 }

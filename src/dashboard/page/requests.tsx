@@ -10,9 +10,15 @@ import { usePolled } from './use-polled.js';
 const PERIOD_MS = 15_000;
 
 /** Shows nothing for a stack that the proxy does not serve. */
-export function Requests({ stack, stamp }: { readonly stack: string; readonly stamp: string }): JSX.Element | null {
+export function Requests({
+  stack,
+  refreshKey,
+}: {
+  readonly stack: string;
+  readonly refreshKey: string;
+}): JSX.Element | null {
   const path = `/requests?id=${encodeURIComponent(stack)}`;
-  const answer = usePolled<StackRequests | string>(path, { periodMs: PERIOD_MS, stamp }, (reason) => reason);
+  const answer = usePolled<StackRequests | string>(path, { periodMs: PERIOD_MS, refreshKey }, (reason) => reason);
   if (typeof answer === 'string') return <p class="quiet">The requests cannot be read now: {answer}</p>;
   if (answer === undefined || answer.routes.length === 0) return null;
   return (

@@ -147,11 +147,11 @@ function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing):
 
 function PresentStack(props: ObjectProps & Standing): JSX.Element {
   const { swarm, nowMs, name, canAct, services, problems, tone } = props;
-  const stamp = services.map(({ version }) => version).join();
-  const detail = useStackDetail(name, stamp);
+  const refreshKey = services.map(({ version }) => version).join();
+  const detail = useStackDetail(name, refreshKey);
   const { links = [], expiresMs } = typeof detail === 'object' ? detail : {};
   const path = links.length === 0 ? undefined : `/links?id=${encodeURIComponent(name)}`;
-  const faults = usePolled<readonly LinkFault[]>(path, { periodMs: LINKS_MS, stamp }, () => []);
+  const faults = usePolled<readonly LinkFault[]>(path, { periodMs: LINKS_MS, refreshKey }, () => []);
   return (
     <>
       <header class="object">
@@ -171,7 +171,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
       <h2>Services</h2>
       <ServiceTable {...props} services={services} />
       <Charts swarm={swarm} subject={{ stack: name }} />
-      <Requests stack={name} stamp={`${stamp} ${problems.length}`} />
+      <Requests stack={name} refreshKey={`${refreshKey} ${problems.length}`} />
       <h2>Deployments</h2>
       <Deployments {...props} detail={detail} />
       <StackLog {...props} />

@@ -10,7 +10,7 @@ const HIDDEN_MS = 2_000;
  *
  * @param path undefined for no query
  * @param firstMs the time between the first two
- * @param stamp when it changes, the query is repeated at once
+ * @param refreshKey when it changes, the query is repeated at once
  * @param failed the answer to show after an error
  */
 export function usePolled<T>(
@@ -18,8 +18,8 @@ export function usePolled<T>(
   {
     periodMs,
     firstMs = periodMs,
-    stamp,
-  }: { readonly periodMs: number; readonly firstMs?: number; readonly stamp?: string },
+    refreshKey,
+  }: { readonly periodMs: number; readonly firstMs?: number; readonly refreshKey?: string },
   failed: (reason: string) => T,
 ): T | undefined {
   const [answer, setAnswer] = useState<T>();
@@ -41,6 +41,6 @@ export function usePolled<T>(
       stop.abort();
       clearTimeout(timer);
     };
-  }, [path, stamp]);
+  }, [path, refreshKey]);
   return answer;
 }

@@ -45,7 +45,7 @@ export function Volume(props: ObjectProps): JSX.Element {
   };
   // Backups and tests come and go as services.
   return (
-    <Asked path="/volumes" stamp={`${props.swarm.services.size}`}>
+    <Asked path="/volumes" refreshKey={`${props.swarm.services.size}`}>
       {page}
     </Asked>
   );
@@ -127,9 +127,14 @@ function Snapshots({ name, data: { backup, test }, canAct }: VolumeProps): JSX.E
     ) : (
       <Table label="Snapshots" columns={COLUMNS} rows={rows} keyOf={({ id }) => id} wraps />
     );
-  const stamp = [backup.succeededMs, test?.restoredMs, test?.hasFailed].join();
+  const refreshKey = [backup.succeededMs, test?.restoredMs, test?.hasFailed].join();
   return (
-    <Asked key={name} path={`/snapshots?id=${encodeURIComponent(name)}`} stamp={stamp} periodMs={SNAPSHOTS_PERIOD_MS}>
+    <Asked
+      key={name}
+      path={`/snapshots?id=${encodeURIComponent(name)}`}
+      refreshKey={refreshKey}
+      periodMs={SNAPSHOTS_PERIOD_MS}
+    >
       {list}
     </Asked>
   );

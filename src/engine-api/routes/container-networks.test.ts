@@ -56,8 +56,8 @@ function world() {
   const machine = new FakeMachine();
   const attached: AttachmentRequest[] = [];
   const detached: string[] = [];
-  const claim = { result: async (): Promise<typeof BLUE> => BLUE };
-  const routes = new RoutesWorld(machine, () => claim.result());
+  const attachment = { result: async (): Promise<typeof BLUE> => BLUE };
+  const routes = new RoutesWorld(machine, () => attachment.result());
   routes.attachments = {
     attach: async (request) => {
       if (request.network === 'closed')
@@ -70,7 +70,7 @@ function world() {
     },
     detach: (taskId) => void detached.push(taskId),
   };
-  return { machine, attached, detached, claim, routes };
+  return { machine, attached, detached, attachment, routes };
 }
 
 const body = (network: string, endpoint?: object, host: object = {}) => ({
@@ -132,7 +132,7 @@ describe('creating a container', () => {
   });
 
   it('reports why it cannot join a network', async () => {
-    const { detached, claim, routes } = world();
+    const { detached, attachment, routes } = world();
     const closed = await routes.post('/containers/create', body('closed'));
     expect(closed).toMatchObject({
       status: 403,
@@ -143,7 +143,7 @@ describe('creating a container', () => {
       status: 400,
       body: { message: 'invalid config for network blue: invalid endpoint settings:\nno subnet contains it' },
     });
-    claim.result = async () => {
+    attachment.result = async () => {
       throw new SwarmError(Code.FAILED_PRECONDITION, 'network blue: it is encrypted');
     };
     const failed = await routes.post('/containers/create', body('blue'));

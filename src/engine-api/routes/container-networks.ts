@@ -235,7 +235,7 @@ async function join(
   }
   try {
     const attachment = await within(context.clock, REQUEST_TIMEOUT_MS, request.signal, async (signal) =>
-      context.claimAttachment(taskId, signal),
+      context.takeAttachment(taskId, signal),
     );
     if (attachment !== undefined) return { taskId, attachment };
     throw new ApiError('not-implemented', 'this node takes no part in overlay networks');

@@ -28,7 +28,7 @@ export interface RouteContext {
   /** Shows which files of this machine the swarm needs. Without it, starts and removals go straight to the engine. */
   readonly volumes?: Pick<LocalVolumes, 'containers' | 'stamps' | 'list'> | undefined;
   /** Resolves when a network attachment of this node is ready; with undefined if this node runs no containers. */
-  readonly claimAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
+  readonly takeAttachment: (taskId: string, signal: AbortSignal) => Promise<PreparedAttachment | undefined>;
   /** Swarm networks that this node takes part in. */
   readonly joinedNetworks: () => readonly JoinedNetwork[];
   /** Serves the manager's gRPC services on a connection, and returns its output. Undefined if no manager runs. */

@@ -6,7 +6,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { create, ENDPOINT_OPTIONS, isNameServer, TaskSchema } from '../../api/index.js';
 import { parseSubnet, type Subnet } from '../../base/index.js';
-import { FakeEngine } from '../../executors/docker/fake-engine.test-helper.js';
+import { FakeEngine } from '../../executors/docker/engine/fake-engine.test-helper.js';
 import { fixture, network } from '../../manager/control-api/fixture.test-helper.js';
 import { DockerClient } from '../../platform/docker-client/index.js';
 import { DockerMachineEngine } from '../../platform/engine/machine-engine.js';

@@ -111,7 +111,7 @@ export class RoutesWorld {
   /** Networks that this node takes part in. */
   joinedNetworks: readonly JoinedNetwork[] = [];
 
-  constructor(machine?: MachineEngine, claimAttachment: RouteContext['claimAttachment'] = async () => undefined) {
+  constructor(machine?: MachineEngine, takeAttachment: RouteContext['takeAttachment'] = async () => undefined) {
     const node = this.#localSwarm();
     const context: RouteContext = {
       node,
@@ -124,7 +124,7 @@ export class RoutesWorld {
         return { certIssuerSubject: new Uint8Array([1]), certIssuerPublicKey: new Uint8Array([2]) };
       },
       ...(machine === undefined ? {} : { machine }),
-      claimAttachment,
+      takeAttachment,
       joinedNetworks: () => this.joinedNetworks,
     };
     this.context = context;

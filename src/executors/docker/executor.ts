@@ -27,28 +27,28 @@ import { memoryDirectory } from '../memory-directory.js';
 import type { GivenAddresses, OverlayNetworks } from '../../overlay/index.js';
 import { measureDisk } from '../../platform/system/machine-usage.js';
 import { ACCEPT_MARK_REMEDY } from '../../platform/network/rules.js';
-import { AttachmentClaims } from './attachment-claims.js';
-import { AttachmentController } from './attachment-controller.js';
-import { EngineProjects } from './compose-projects.js';
-import { EngineContainerFiles, removeTaskContainer } from './container-files.js';
-import { ContainerPauses } from './container-pauses.js';
-import { DockerController, TASK_ID_LABEL } from './controller.js';
-import { describeEngine } from './describe.js';
-import { Engine } from './engine.js';
-import { EngineFacts } from './engine-facts.js';
-import { EngineVolumes } from './local-volumes.js';
+import { PreparedAttachments } from './networks/prepared-attachments.js';
+import { AttachmentController } from './networks/attachment-controller.js';
+import { EngineProjects } from './takeovers/compose-projects.js';
+import { EngineContainerFiles, removeTaskContainer } from './volumes/container-files.js';
+import { ContainerPauses } from './volumes/container-pauses.js';
+import { DockerController, TASK_ID_LABEL } from './containers/controller.js';
+import { describeEngine } from './engine/describe.js';
+import { Engine } from './engine/engine.js';
+import { EngineFacts } from './engine/engine-facts.js';
+import { EngineVolumes } from './volumes/local-volumes.js';
 import type { DockerExecutorDeps, DockerExecutorOptions } from './options.js';
-import { Grants } from './grants.js';
-import { ImageDisk } from './image-disk.js';
-import { EngineImages } from './images.js';
+import { Grants } from './containers/grants.js';
+import { ImageDisk } from './images/image-disk.js';
+import { EngineImages } from './images/images.js';
 import { engineInventory } from './inventory.js';
-import { NodeNetworks } from './node-networks.js';
-import { PluginClaims } from './plugin-claims.js';
-import { PluginController } from './plugin-controller.js';
-import { removeBoundFiles } from './bound-files.js';
+import { NodeNetworks } from './networks/node-networks.js';
+import { PluginOwners } from './plugins/plugin-owners.js';
+import { PluginController } from './plugins/plugin-controller.js';
+import { removeBoundFiles } from './containers/bound-files.js';
 import { DockerStorage } from './storage.js';
-import { EngineUsage } from './usage.js';
-import { EngineVolumeChanges } from './volume-changes.js';
+import { EngineUsage } from './containers/usage.js';
+import { EngineVolumeChanges } from './volumes/volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
 const RUNTIME_DIR = '/run/swarmkit-ts';
@@ -65,10 +65,10 @@ interface ListedContainer {
 export class DockerExecutor implements Executor {
   readonly #engine: Engine;
   readonly #options: DockerExecutorOptions;
-  readonly #pluginClaims: PluginClaims;
+  readonly #pluginOwners: PluginOwners;
   readonly #overlay: OverlayNetworks | undefined;
   readonly #networks: NodeNetworks;
-  readonly #attachments = new AttachmentClaims();
+  readonly #attachments = new PreparedAttachments();
   readonly #grants: Grants;
   readonly #imageDisk: ImageDisk;
   readonly #facts: EngineFacts;
@@ -88,7 +88,7 @@ export class DockerExecutor implements Executor {
 
   constructor(options: DockerExecutorOptions, deps: DockerExecutorDeps) {
     this.#options = options;
-    this.#pluginClaims = new PluginClaims(`${options.stateDir}/plugins`);
+    this.#pluginOwners = new PluginOwners(`${options.stateDir}/plugins`);
     const client = new DockerClient(options.engineAddr, options.engineTls);
     const runtimeDir = options.runtimeDir ?? `${memoryDirectory() ?? RUNTIME_DIR}/docker`;
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
@@ -138,7 +138,7 @@ export class DockerExecutor implements Executor {
 
   controller(task: Task, dependencies: Dependencies): Controller {
     const plugin = pluginSpecOf(task.spec);
-    if (plugin !== undefined) return new PluginController(task, plugin, this.#engine, this.#pluginClaims);
+    if (plugin !== undefined) return new PluginController(task, plugin, this.#engine, this.#pluginOwners);
     const runtime = task.spec?.runtime;
     if (runtime?.case !== 'attachment')
       return new DockerController(task, dependencies, this.#engine, this.#networks.copies, this.#grants);
@@ -153,7 +153,7 @@ export class DockerExecutor implements Executor {
   }
 
   attachment(taskId: string, signal: AbortSignal): Promise<PreparedAttachment> {
-    return this.#attachments.claim(taskId, signal);
+    return this.#attachments.take(taskId, signal);
   }
 
   joinedNetworks(): readonly JoinedNetwork[] {

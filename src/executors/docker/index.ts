@@ -1,4 +1,4 @@
-export * from './engine-plugins.js';
+export * from './plugins/engine-plugins.js';
 export * from './executor.js';
-export * from './managed-csi-plugins.js';
+export * from './plugins/managed-csi-plugins.js';
 export * from './options.js';

@@ -17,8 +17,8 @@ import {
   type VolumeEntry,
 } from '../../features/inventory/model/index.js';
 import { listeningSockets } from '../../platform/sockets/listening-sockets.js';
-import type { Engine } from './engine.js';
-import { registryDigest } from './image-puller.js';
+import type { Engine } from './engine/engine.js';
+import { registryDigest } from './images/image-puller.js';
 
 export async function engineInventory(
   engine: Engine,

@@ -2,7 +2,7 @@ import type { GenericResource } from '../../api/index.js';
 import type { Clock, Logger, Random } from '../../base/index.js';
 import type { EngineTls } from '../../platform/docker-client/index.js';
 import type { NetworkProcess } from '../../platform/network-process/client.js';
-import type { Allowed } from './grants.js';
+import type { Allowed } from './containers/grants.js';
 
 export interface DockerExecutorOptions {
   /** The engine: `unix:///path` or `tcp://host:port`. */

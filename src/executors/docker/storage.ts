@@ -1,8 +1,8 @@
 import type { EngineStorage, FetchWatcher, NamedImage, StoredContainer, StoredImage } from '../../agent/exec/index.js';
 import { Code, isSwarmError } from '../../base/index.js';
 import type { ImageInspect } from '../../platform/docker-client/index.js';
-import { removeTaskContainer } from './container-files.js';
-import type { Engine } from './engine.js';
+import { removeTaskContainer } from './volumes/container-files.js';
+import type { Engine } from './engine/engine.js';
 
 interface ListedImage extends Pick<ImageInspect, 'Id' | 'RepoTags'> {
   readonly RepoDigests?: readonly string[] | null;

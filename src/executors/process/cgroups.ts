@@ -96,7 +96,7 @@ export class Cgroups {
 
   /** Returns whether the group is gone. Processes that were just killed may still be in it. */
   async #removeGroup(group: string): Promise<boolean> {
-    for (const pid of await members(group)) kill(pid);
+    for (const pid of await processesOf(group)) kill(pid);
     try {
       await rmdir(group);
     } catch (error) {
@@ -126,7 +126,7 @@ export class Cgroups {
     const group = join(parent, taskId);
     await makeDirectories(parent);
     // A group with processes cannot pass controllers on, and tasks may be left there from before the unit had a subgroup.
-    if (top !== this.root) for (const pid of await members(top)) await move(pid, join(top, AGENT_GROUP));
+    if (top !== this.root) for (const pid of await processesOf(top)) await move(pid, join(top, AGENT_GROUP));
     const controllers = settings.map(({ controller }) => `+${controller}`).join(' ');
     for (const folder of [top, parent]) await writeFile(join(folder, 'cgroup.subtree_control'), controllers);
     await makeDirectories(group);
@@ -209,7 +209,7 @@ function settingsOf({ memoryBytes, nanoCpus, pids }: Limits): readonly Setting[]
   return settings;
 }
 
-async function members(group: string): Promise<readonly number[]> {
+async function processesOf(group: string): Promise<readonly number[]> {
   try {
     const text = await readFile(join(group, 'cgroup.procs'), 'latin1');
     return text

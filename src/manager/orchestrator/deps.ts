@@ -21,7 +21,19 @@ export interface OrchestratorDeps {
   readonly startGate?: (deps: StartGateDeps) => StartGate;
   /** Absent: no task waits for its ports. */
   readonly portWaitRule?: PortWaitRule;
+  /** Absent: scaling down does not look at volumes. */
+  readonly firstNodeRule?: FirstNodeRule;
 }
+
+/** The node whose replica should stay when a service is scaled down. */
+export interface FirstNode {
+  readonly nodeId: string;
+  /** Whether a single replica has to run there. Otherwise the node has merely had its copy for the longest time. */
+  readonly isHome: boolean;
+}
+
+/** Extension point: the node with the first copy of a service's volumes, if its replicas have copies of their own. */
+export type FirstNodeRule = (tx: ReadTransaction, service: Service) => FirstNode | undefined;
 
 /**
  * Extension point: sets the ports on which a task must listen before it counts as running. It is called for each new

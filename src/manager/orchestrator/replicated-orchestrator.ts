@@ -1,6 +1,5 @@
 import { hasEnded, isOnNode, isRunnable, TaskState, type Node, type Service, type Task } from '../../api/index.js';
 import type { Pace } from '../../base/index.js';
-import { firstNodeOf } from '../../features/data/model/index.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
 import { type Batch, by, type ObjectEvent, type WriteTransaction } from '../../store/index.js';
 import { reconciling, type OrchestratorDeps } from './deps.js';
@@ -90,7 +89,7 @@ class ReplicatedRules implements ServiceRules {
       }
       const [service, tasks] = this.work.read(batch, serviceId);
       if (service === undefined || serviceMode(service) !== MODE || service.pendingDelete) continue;
-      const firstNode = () => this.deps.store.view((tx) => firstNodeOf(tx, service));
+      const firstNode = () => this.deps.store.view((tx) => this.deps.firstNodeRule?.(tx, service));
       const scaled = { service, tasks, nodeOf: (id: string) => this.#node(id), firstNode, nowMs: context.nowMs };
       const plan = planReplicated(scaled, this.work.restarts.history, left);
       left -= plan.create.length;

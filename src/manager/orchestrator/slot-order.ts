@@ -3,6 +3,7 @@ import { keptMountsOf } from '../../specs/kept-mounts.js';
 import { hasEndedItself, THRESHOLDS, uptimeMs } from '../../specs/replicas.js';
 import { spreadsOf, spreadValue } from '../../specs/spreads.js';
 import { sameProgram } from '../../specs/task-dirty.js';
+import type { FirstNode } from './deps.js';
 import type { Slot } from './slot.js';
 import { isUp } from './task.js';
 
@@ -20,7 +21,7 @@ export interface ScaledService {
    * If each node has its own copy of the service's volumes: the node with the first copy. `isHome` means that a single
    * replica has to run there.
    */
-  readonly firstNode?: () => { readonly nodeId: string; readonly isHome: boolean } | undefined;
+  readonly firstNode?: () => FirstNode | undefined;
 }
 
 interface Replica {

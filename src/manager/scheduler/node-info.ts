@@ -140,7 +140,7 @@ export class NodeInfo {
   /** The units of generic resources that a task with these reservations would get. They must be free. */
   chooseGeneric(reserved: readonly GenericResource[]): readonly GenericResource[] {
     if (reserved.length === 0) return [];
-    const units = this.#generic.claim(reserved);
+    const units = this.#generic.reserve(reserved);
     this.#generic.release(units);
     return units;
   }

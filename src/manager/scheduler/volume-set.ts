@@ -122,9 +122,9 @@ export class VolumeSet {
       return all.filter(({ volume }) => volume.spec?.annotations?.name === mount.source);
     }
     const group = mount.source.slice(GROUP.length);
-    const members = all.filter(({ volume }) => volume.spec?.group === group);
+    const inGroup = all.filter(({ volume }) => volume.spec?.group === group);
     // Tasks are shared out evenly among the volumes of a group.
-    return members.sort((a, b) => a.usages.size - b.usages.size || (a.volume.id < b.volume.id ? -1 : 1));
+    return inGroup.sort((a, b) => a.usages.size - b.usages.size || (a.volume.id < b.volume.id ? -1 : 1));
   }
 
   #isUsable(candidate: VolumeInfo, mount: Mount, node: Node, taken: ReadonlySet<string>): boolean {

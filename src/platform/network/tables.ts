@@ -24,11 +24,11 @@ export function chain(name: string, hook: string, rules: readonly string[]): Cha
   return { name, hook, rules };
 }
 
-/** Input for nft that creates or replaces a table atomically. Each rule gets the stamp as its comment. */
-export function tableText(table: string, { objects = [], chains }: Rules, stamp: string): string {
+/** Input for nft that creates or replaces a table atomically. Each rule gets the digest as its comment. */
+export function tableText(table: string, { objects = [], chains }: Rules, digest: string): string {
   const texts = chains.flatMap(({ name, hook, rules }) => [
     `chain ${name} { type ${hook}; policy accept;`,
-    ...rules.map((rule) => `${rule} comment "${stamp}"`),
+    ...rules.map((rule) => `${rule} comment "${digest}"`),
     '}',
   ]);
   return [`table ${table} {}`, `flush table ${table}`, `table ${table} {`, ...objects, ...texts, '}\n'].join('\n');
@@ -36,10 +36,10 @@ export function tableText(table: string, { objects = [], chains }: Rules, stamp:
 
 /**
  * An nftables table that stands for one item. nft prints rules in other words than it was given, so they are recognised
- * by their stamp and their number.
+ * by their digest and their number.
  */
 export class Table<Kind extends Item['kind']> {
-  #written: { readonly item: Item; readonly stamp: string; readonly count: number } | undefined;
+  #written: { readonly item: Item; readonly digest: string; readonly count: number } | undefined;
 
   constructor(
     protected readonly kind: Kind,
@@ -55,7 +55,7 @@ export class Table<Kind extends Item['kind']> {
       const rules = await this.#list(namespace);
       if (rules === undefined) return [];
       const written = this.#written;
-      const isWhole = written && rules.filter((rule) => rule.includes(written.stamp)).length === written.count;
+      const isWhole = written && rules.filter((rule) => rule.includes(written.digest)).length === written.count;
       return [isWhole ? written.item : unknown];
     } catch (error) {
       return errorText(error).includes('No such file') ? [] : [unknown];
@@ -67,9 +67,9 @@ export class Table<Kind extends Item['kind']> {
     const [item] = itemsOf(put, this.kind);
     if (item !== undefined) {
       const rules = this.rulesOf(item);
-      const stamp = createHash('sha256').update(JSON.stringify(rules)).digest('hex').slice(0, 8);
-      await runTool(namespace, ['nft', '-f', '-'], tableText(this.table, rules, stamp));
-      this.#written = { item, stamp, count: rules.chains.reduce((sum, one) => sum + one.rules.length, 0) };
+      const digest = createHash('sha256').update(JSON.stringify(rules)).digest('hex').slice(0, 8);
+      await runTool(namespace, ['nft', '-f', '-'], tableText(this.table, rules, digest));
+      this.#written = { item, digest, count: rules.chains.reduce((sum, one) => sum + one.rules.length, 0) };
     } else if (namesOf(remove, this.kind).length > 0) {
       await runTool(namespace, ['nft', '-f', '-'], `table ${this.table} {}\ndelete table ${this.table}\n`);
     }

@@ -13,7 +13,7 @@ export interface Filling {
 }
 
 /** A service that is about to start with a path of the volume. */
-export interface Claim extends Filling {
+export interface ServiceStart extends Filling {
   /** Whether it had the volume when that was filled, and starts for the first time. */
   readonly isFirst: boolean;
   /** Whether no service may write to the volume. */
@@ -27,10 +27,10 @@ export interface Claim extends Filling {
  * Nobody can run chown on a new volume as on a folder, so the first user other than root gets what is mounted. Another
  * service may start as root and then become the sender's user, so that one keeps its rights through the group.
  */
-export async function giveToUser(parent: OpenFolder, name: string, claim: Claim): Promise<boolean> {
-  const { base, isCopy, isFirst, hasSeveralUsers = false } = claim;
+export async function giveToUser(parent: OpenFolder, name: string, start: ServiceStart): Promise<boolean> {
+  const { base, isCopy, isFirst, hasSeveralUsers = false } = start;
   const top = await parent.stat(name);
-  const user = top !== undefined && (await isUnclaimed(parent, name, top, claim)) ? await claim.user() : undefined;
+  const user = top !== undefined && (await isWithoutUser(parent, name, top, start)) ? await start.user() : undefined;
   if (top === undefined || user === undefined || user.uid === 0) return false;
   const uid = base.uid + user.uid;
   await parent.walkFrom(name, async (folder, one) => {
@@ -45,8 +45,8 @@ export async function giveToUser(parent: OpenFolder, name: string, claim: Claim)
 }
 
 /** Whether a new owner locks no service out. */
-async function isUnclaimed(parent: OpenFolder, name: string, top: Stats, claim: Claim): Promise<boolean> {
-  const { base, isFirst, isCopy, senderUid, hasSeveralUsers, filledMs = 0 } = claim;
+async function isWithoutUser(parent: OpenFolder, name: string, top: Stats, start: ServiceStart): Promise<boolean> {
+  const { base, isFirst, isCopy, senderUid, hasSeveralUsers, filledMs = 0 } = start;
   if (top.uid === base.uid) return isFirst || isCopy || (top.isDirectory() && (await isEmpty(parent, name)));
   const isPrivateFile = !top.isDirectory() && (top.mode & 0o040) === 0;
   if (!isFirst || (top.isDirectory() && top.uid !== senderUid) || (isPrivateFile && hasSeveralUsers)) return false;

@@ -3,8 +3,8 @@ import { symlink, writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 
 import { NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
-import { Engine } from '../../../src/executors/docker/engine.js';
-import { EngineVolumes } from '../../../src/executors/docker/local-volumes.js';
+import { Engine } from '../../../src/executors/docker/engine/engine.js';
+import { EngineVolumes } from '../../../src/executors/docker/volumes/local-volumes.js';
 import { DockerClient } from '../../../src/platform/docker-client/index.js';
 import { SystemClock } from '../../../src/platform/clock.js';
 import { runCommand, words, type DockerCli } from '../../support/engines/docker-cli.js';

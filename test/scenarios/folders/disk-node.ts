@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs';
 
 import { Code, OneAtATime, SwarmError } from '../../../src/base/index.js';
-import type { Engine } from '../../../src/executors/docker/engine.js';
+import type { Engine } from '../../../src/executors/docker/engine/engine.js';
 
 /** As much of an engine as the preparation of folders needs. Its volumes are real directories, and all images run as root. */
 export class DiskNode {

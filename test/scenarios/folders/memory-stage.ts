@@ -29,7 +29,7 @@ import { processDocker } from '../../../src/platform/docker-command/process-dock
 import { Session } from '../../../src/cli/swarmctl/session.js';
 import { conflictNotes } from '../../../src/client/text/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
-import { prepareFolders } from '../../../src/executors/docker/folder-volumes.js';
+import { prepareFolders } from '../../../src/executors/docker/volumes/folder-volumes.js';
 import { isWithin } from '../../../src/features/compose/model/mounts.js';
 import { DATA_MOVE_LABEL, dataRecords, localVolumesOf, putDataRecord } from '../../../src/features/data/model/index.js';
 import { folderServices } from '../../../src/features/folders/manager/index.js';

@@ -141,7 +141,7 @@ function contextOf({ node, clock }: Life): RouteContext {
     log: SILENT_LOGGER,
     systemInfo: isNotSimulated,
     rootIssuer: () => ({ certIssuerSubject: new Uint8Array(), certIssuerPublicKey: new Uint8Array() }),
-    claimAttachment: async () => undefined,
+    takeAttachment: async () => undefined,
     joinedNetworks: () => [],
   };
 }

@@ -16,6 +16,7 @@ import { SILENT_LOGGER, type Component, type Random } from '../../../src/base/in
 import { LONE_LEADER_STATUS } from '../../../src/consensus/group/index.js';
 import { lastBackups } from '../../../src/features/backups/model/index.js';
 import { DataServer } from '../../../src/features/data/manager/index.js';
+import { firstNodeOf } from '../../../src/features/data/model/index.js';
 import { startGate } from '../../../src/features/start-order/manager/start-order.js';
 import { StopOrder } from '../../../src/features/stops/manager/stop-order.js';
 import { AgentRequests } from '../../../src/manager/agent-requests/index.js';
@@ -139,7 +140,7 @@ export class ServiceWorld {
       dispatcher.service(),
     ];
     const components = [
-      ...createOrchestrators({ ...base, startGate }),
+      ...createOrchestrators({ ...base, startGate, firstNodeRule: firstNodeOf }),
       new Allocator(base),
       ...planning.components,
       ...automation.jobs(base.log),

@@ -6,7 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { isRunnable, LogStream } from '../../../src/api/index.js';
 import { canceled } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
-import type { ContainerState } from '../../../src/executors/docker/log-reads.js';
+import type { ContainerState } from '../../../src/executors/docker/logs/log-reads.js';
 import { logFile } from '../../../src/platform/log-store/log-file.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET, PRESENT, type SimMachine } from '../../../src/sim/machine.js';

@@ -1,8 +1,8 @@
 import { logSelection, type ControllerLogMessage as Line, type LogObserver } from '../../../src/agent/exec/index.js';
 import { LogStream, msFromTimestamp, timestampFromMs, type LogSubscriptionOptions } from '../../../src/api/index.js';
 import { sleep, type Clock } from '../../../src/base/index.js';
-import { LogReader } from '../../../src/executors/docker/log-reader.js';
-import { TailHangs, type ContainerState, type LogRequest } from '../../../src/executors/docker/log-reads.js';
+import { LogReader } from '../../../src/executors/docker/logs/log-reader.js';
+import { TailHangs, type ContainerState, type LogRequest } from '../../../src/executors/docker/logs/log-reads.js';
 
 export type Driver = 'json-file' | 'local' | 'journald';
 
@@ -10,7 +10,7 @@ type Entry = Line | 'damage';
 
 /**
  * The log of a simulated container, into which a test prints. It answers as Engine 28 does after each kind of damage:
- * see the table in `src/executors/docker/log-reads.ts`.
+ * see the table in `src/executors/docker/logs/log-reads.ts`.
  */
 export class PrintedLog {
   driver: Driver = 'json-file';
@@ -76,14 +76,14 @@ export class PrintedLog {
       const log = {
         isCostlyToFollow: this.driver === 'journald',
         state: async () => state(),
-        fileStamp: async () => (this.isFileVisible ? this.#fileStamp() : undefined),
+        fileState: async () => (this.isFileVisible ? this.#fileState() : undefined),
         read: (request: LogRequest, inner: AbortSignal) => this.#read(request, clock, state, inner),
       };
       return new LogReader(logSelection(options), state(), { log, hangs, clock, observer }).lines(signal);
     };
   }
 
-  #fileStamp(): string {
+  #fileState(): string {
     return `${this.#files.length} ${this.#files.at(-1)?.length} ${this.#writes.length}`;
   }
 

@@ -3,7 +3,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlin
 import { dirname } from 'node:path';
 
 import { NEVER } from '../../../src/base/index.js';
-import { fingerprintFiles } from '../../../src/executors/docker/volume-files.js';
+import { fingerprintFiles } from '../../../src/executors/docker/volumes/volume-files.js';
 import { runCommand, words } from '../engines/docker-cli.js';
 import { importRestic, startResticServer, type ResticServer } from '../images/restic-image.js';
 import type { Lab } from '../lab/lab.js';

@@ -40,7 +40,7 @@ export interface PauseParticipation extends Disposable {
 
 interface Participant extends ReadyRun {
   readonly state: PromiseWithResolvers<'changed' | 'unchanged' | 'gone'>;
-  group?: { readonly members: readonly Participant[]; instant?: Promise<SharedInstant> };
+  group?: { readonly participants: readonly Participant[]; instant?: Promise<SharedInstant> };
 }
 
 /** Lets backups of partner volumes that run on this node at the same time share one pause, and so one instant. */
@@ -62,11 +62,11 @@ export class SharedPauses {
       this.leave(run.taskId);
       throw error;
     });
-    if (group.members.length === 1) return undefined;
+    if (group.participants.length === 1) return undefined;
     return {
       capture: (hasChanged, inner) => {
         participant.state.resolve(hasChanged ? 'changed' : 'unchanged');
-        group.instant ??= this.#capture(participant, group.members, inner).catch((error: unknown) => ({
+        group.instant ??= this.#capture(participant, group.participants, inner).catch((error: unknown) => ({
           id: '',
           volumes: [],
           error: errorText(error),
@@ -94,8 +94,8 @@ export class SharedPauses {
         await sleep(this.clock, POLL_MS, signal);
         continue;
       }
-      const group = { members: [participant, ...others.filter((other) => other !== undefined)] };
-      for (const other of group.members) {
+      const group = { participants: [participant, ...others.filter((other) => other !== undefined)] };
+      for (const other of group.participants) {
         other.group = group;
         this.leave(other.taskId);
       }
@@ -112,9 +112,13 @@ export class SharedPauses {
     });
   }
 
-  async #capture(first: Participant, members: readonly Participant[], signal: AbortSignal): Promise<SharedInstant> {
-    const states = await orAborted(Promise.all(members.map(({ state }) => state.promise)), signal);
-    const remaining = members.filter((_, at) => states[at] !== 'gone');
+  async #capture(
+    first: Participant,
+    participants: readonly Participant[],
+    signal: AbortSignal,
+  ): Promise<SharedInstant> {
+    const states = await orAborted(Promise.all(participants.map(({ state }) => state.promise)), signal);
+    const remaining = participants.filter((_, at) => states[at] !== 'gone');
     const instant = { id: first.taskId, volumes: remaining.map(({ volume }) => volume) };
     if (!states.includes('changed')) return instant;
     const others = remaining.flatMap((other) => (other === first ? [] : other.watched));

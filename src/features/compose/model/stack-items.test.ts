@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { containerOfSpec, type ServiceSpec } from '../../../api/index.js';
-import { securityOptions } from '../../../executors/docker/privileges.js';
+import { securityOptions } from '../../../executors/docker/containers/privileges.js';
 import type { Named, Project } from './project.js';
 import { Remarks } from './remarks.js';
 import { stackItems } from './stack-items.js';

@@ -62,15 +62,8 @@ export function homeOfSpread(
   return record?.single && nodeOf(record.single.nodeId)?.id;
 }
 
-/** The node whose replica should stay when a service is scaled down. */
-export interface FirstNode {
-  readonly nodeId: string;
-  /** Whether a single replica has to run there. Otherwise the node has merely had its copy for the longest time. */
-  readonly isHome: boolean;
-}
-
-/** The node with the first copy of the service's volumes. Undefined if its replicas have no copies of their own. */
-export function firstNodeOf(tx: ReadTransaction, service: Service): FirstNode | undefined {
+/** The orchestrator's `FirstNodeRule`: the node with the first copy of the service's volumes. */
+export function firstNodeOf(tx: ReadTransaction, service: Service): { nodeId: string; isHome: boolean } | undefined {
   const volumes = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
   const records = volumes.flatMap((volume) => spreadRecord(tx, volume) ?? []);
   const [home] = records.flatMap((record) => homeOfSpread(record, (id) => tx.get('node', id)) ?? []);

@@ -222,8 +222,10 @@ export class DeploymentWatch implements Reconciler {
  * having run. That mark matters: a rollback to such a revision starts its services without waiting for the start order.
  */
 function doOthersRun(tx: ReadTransaction, { stack, services }: Deployment, nowMs: number): boolean {
-  const members = new Set(services.map(({ serviceId }) => serviceId));
-  return servicesOfStack(tx, stack).every((service) => members.has(service.id) || runningMs(tx, service, nowMs) >= 0);
+  const deployedIds = new Set(services.map(({ serviceId }) => serviceId));
+  return servicesOfStack(tx, stack).every(
+    (service) => deployedIds.has(service.id) || runningMs(tx, service, nowMs) >= 0,
+  );
 }
 
 /** The stack of a task that has just started, completed or stopped. Undefined for other events. */

@@ -177,8 +177,8 @@ export class RouteKeeper {
     const command = isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND;
     const lines = await askProxy(proxy, command, this.deps.clock, signal);
     const metricsStart = lines.findIndex((line) => line.startsWith('#'));
-    const [stamp = '', ...refused] = metricsStart < 0 ? lines : lines.slice(0, metricsStart);
-    const version = this.#fileOf(proxy).noteLoaded(stamp);
+    const [writeId = '', ...refused] = metricsStart < 0 ? lines : lines.slice(0, metricsStart);
+    const version = this.#fileOf(proxy).noteLoaded(writeId);
     this.#wakeUps.write.notify();
     if (metricsStart < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
     const meter = this.#meters.get(proxy) ?? new TrafficMeter();

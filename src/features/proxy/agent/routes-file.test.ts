@@ -14,12 +14,12 @@ function routesTo(serviceId: string, address: string) {
 }
 
 function begin() {
-  const node = { guarded: [] as readonly Upstream[], server: '', stamp: '', isBroken: false };
+  const node = { guarded: [] as readonly Upstream[], server: '', writeId: '', isBroken: false };
   const clock = new SimClock();
   const proxy: ConstructorParameters<typeof RoutesFile>[0] = {
     writeRoutes: async (text) => {
       node.server = /\/\/([\w-]+)/.exec(text)?.[1] ?? '';
-      node.stamp = /v1\w+/.exec(text)?.[0] ?? '';
+      node.writeId = /v1\w+/.exec(text)?.[0] ?? '';
     },
     guardUpstreams: async (wanted, mode) => {
       if (node.isBroken) throw new Error('no network process');
@@ -35,15 +35,15 @@ it('gives an address to another service only after Traefik has dropped it, also 
   await clock.advance(1_000);
   const file = startAgent();
   const blog = routesTo('blog', 'task');
-  const earlier = node.stamp;
+  const earlier = node.writeId;
   const state = () => [node.server, node.guarded.find(({ address }) => address === 'task')?.serviceId];
   await file.update(blog, NEVER);
   expect(file.noteLoaded(earlier)).toBe('');
   await file.update(blog, NEVER);
   expect(state()).toEqual(['blog-vip', 'shop']);
-  file.noteLoaded(node.stamp);
+  file.noteLoaded(node.writeId);
   await file.update(blog, NEVER);
-  expect([...state(), file.noteLoaded(node.stamp)]).toEqual(['task', 'blog', 'v1']);
+  expect([...state(), file.noteLoaded(node.writeId)]).toEqual(['task', 'blog', 'v1']);
 });
 
 it('forgets a former task after some minutes', async () => {
@@ -54,7 +54,7 @@ it('forgets a former task after some minutes', async () => {
   for (const isGuarded of [true, true, false]) {
     await file.update(routes, NEVER);
     expect(node.guarded.some(({ address }) => address === 'old')).toBe(isGuarded);
-    file.noteLoaded(node.stamp);
+    file.noteLoaded(node.writeId);
     await clock.advance(200_000);
   }
 });

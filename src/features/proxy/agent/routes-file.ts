@@ -24,12 +24,12 @@ export class RoutesFile {
   /** The routes that were last written with their tasks' guarded addresses. Undefined after a failure. */
   #applied: Routes | undefined;
   /**
-   * What was last written to the file. `stamp` is the version of the routes plus a suffix that is new for each write.
+   * What was last written to the file. `writeId` is the version of the routes plus a suffix that is new for each write.
    * It is put into the file, and our plugin prints it, which shows which write Traefik has loaded.
    */
-  #written = { text: '', stamp: '', atMs: 0, count: 0 };
-  /** The `stamp` of the routes file that Traefik last said it serves. */
-  #loadedStamp: string | undefined;
+  #written = { text: '', writeId: '', atMs: 0, count: 0 };
+  /** The `writeId` of the routes file that Traefik last said it serves. */
+  #loadedWriteId: string | undefined;
 
   constructor(
     private readonly proxy: Pick<Controller, 'writeRoutes' | 'guardUpstreams'>,
@@ -42,12 +42,12 @@ export class RoutesFile {
   }
 
   /**
-   * Records the stamp of the file that Traefik has loaded. Returns the version of the routes in that stamp, or empty
+   * Records the write id of the file that Traefik has loaded. Returns the version of the routes in that write id, or empty
    * while the file is incomplete.
    */
-  noteLoaded(stamp: string): string {
-    this.#loadedStamp = stamp;
-    return this.isIncomplete ? '' : stamp.replace(/_.*/, '');
+  noteLoaded(writeId: string): string {
+    this.#loadedWriteId = writeId;
+    return this.isIncomplete ? '' : writeId.replace(/_.*/, '');
   }
 
   /**
@@ -78,7 +78,7 @@ export class RoutesFile {
 
   /** Whether to stop guarding the addresses that the routes no longer have. */
   #canRelease(wanted: readonly Upstream[]): boolean {
-    if (this.#loadedStamp !== this.#written.stamp) return false;
+    if (this.#loadedWriteId !== this.#written.writeId) return false;
     // Routes without any address may come from an older leader, which sends no balancers. Former addresses are then
     // released without waiting.
     const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= KEEP_FORMER_MS;
@@ -109,9 +109,9 @@ export class RoutesFile {
   async #write(text: string, version: string): Promise<void> {
     if (text === this.#written.text) return;
     const count = this.#written.count + 1;
-    const stamp = `${version}_${Math.round(this.clock.nowMs())}_${count}`;
-    await this.proxy.writeRoutes?.(text.replace(version, stamp));
-    this.#written = { text, stamp, count, atMs: this.clock.monotonicMs() };
+    const writeId = `${version}_${Math.round(this.clock.nowMs())}_${count}`;
+    await this.proxy.writeRoutes?.(text.replace(version, writeId));
+    this.#written = { text, writeId, count, atMs: this.clock.monotonicMs() };
   }
 }
 

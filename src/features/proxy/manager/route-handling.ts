@@ -1,7 +1,7 @@
 import type { ProxySettings } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { basicAuthOf } from '../model/basic-auth.js';
-import { Claims, urlOf, type Route } from '../model/index.js';
+import { GrantedRoutes, urlOf, type Route } from '../model/index.js';
 
 /**
  * A placeholder user whose hash matches no password, for a site with an unusable auth secret. With no user at all,
@@ -17,7 +17,7 @@ const NO_DOT_SEGMENT = '!PathRegexp(`/[.][.]?(/|$)`)';
 export class RouteHandling {
   /** The definitions of all middlewares that {@link middlewaresOf} has returned. */
   readonly middlewares: Record<string, object> = {};
-  readonly #withPaths = new Claims();
+  readonly #withPaths = new GrantedRoutes();
 
   constructor(
     private readonly tx: ReadTransaction,

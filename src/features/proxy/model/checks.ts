@@ -13,7 +13,7 @@ import { authObstacle, authSecretName, basicAuthOf } from './basic-auth.js';
 import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
-import { Claims } from './routes.js';
+import { GrantedRoutes } from './routes.js';
 
 /** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
@@ -49,8 +49,8 @@ export function checkHosts(
   refuse(AUTH_LABEL, authProblem(tx, spec, old));
 
   function problemOf(hosts: readonly Host[]): string | undefined {
-    const claims = claimsOfOthers(tx, id, successorOf);
-    const conflict = hosts.map((host) => claims.conflict(host, spec)).find(Boolean);
+    const granted = routesOfOthers(tx, id, successorOf);
+    const conflict = hosts.map((host) => granted.conflict(host, spec)).find(Boolean);
     if (conflict !== undefined) return `${conflict}: ${isPreviewTask(spec?.task) ? FOR_PREVIEWS : FOR_STACKS}`;
     if (enabledProxy(tx) === undefined) {
       return `the swarm has no proxy: an admin can run: ${commandLine(argv`swarmctl proxy enable`)}`;
@@ -84,13 +84,13 @@ function authProblem(
   return authSecretName(old) === '' ? authObstacle(tx.find('node', by.all())) : undefined;
 }
 
-function claimsOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): Claims {
-  const claims = new Claims();
+function routesOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): GrantedRoutes {
+  const granted = new GrantedRoutes();
   for (const service of tx.find('service', by.all())) {
     const spec = successorOf?.(service) ?? service.spec;
-    if (service.id !== ownId) for (const host of hostsOf(spec)) claims.add(host, spec);
+    if (service.id !== ownId) for (const host of hostsOf(spec)) granted.add(host, spec);
   }
-  return claims;
+  return granted;
 }
 
 function networkProblem(tx: ReadTransaction, spec: ServiceSpec | undefined): string | undefined {

@@ -30,23 +30,23 @@ export function routesOf(tx: ReadTransaction): readonly Route[] {
   const networkId = enabledProxy(tx)?.networkId;
   if (networkId === undefined) return [];
   const { holders } = proxyState(tx);
-  const holderRank = (claim: Claim): number => (holders[routeKey(claim)] === claim.service.id ? 0 : 1);
-  const createdMsOf = ({ service }: Claim): number => msFromTimestamp(service.meta?.createdAt);
-  const claims = labelledServices(tx)
+  const holderRank = (request: RouteRequest): number => (holders[routeKey(request)] === request.service.id ? 0 : 1);
+  const createdMsOf = ({ service }: RouteRequest): number => msFromTimestamp(service.meta?.createdAt);
+  const requests = labelledServices(tx)
     .flatMap((service) => hostsOf(service.spec).map((host) => ({ ...host, service })))
     .sort(
       (a, b) =>
         holderRank(a) - holderRank(b) || createdMsOf(a) - createdMsOf(b) || a.service.id.localeCompare(b.service.id),
     );
-  const granted = new Claims();
-  const routes = claims.map((claim): Route => {
-    const { spec, endpoint } = claim.service;
+  const granted = new GrantedRoutes();
+  const routes = requests.map((request): Route => {
+    const { spec, endpoint } = request.service;
     const isAttached = serviceNetworks(spec).some(({ target }) => target === networkId);
-    const problem = granted.conflict(claim, spec) ?? (isAttached ? '' : "the service is not in the proxy's network");
-    if (problem !== '') return { ...claim, backend: '', problem };
-    granted.add(claim, spec);
+    const problem = granted.conflict(request, spec) ?? (isAttached ? '' : "the service is not in the proxy's network");
+    if (problem !== '') return { ...request, backend: '', problem };
+    granted.add(request, spec);
     const address = endpoint?.virtualIps.find((ip) => ip.networkId === networkId)?.addr.split('/')[0];
-    return { ...claim, backend: address ? `${address}:${claim.port}` : '', problem };
+    return { ...request, backend: address ? `${address}:${request.port}` : '', problem };
   });
   return routes.sort((a, b) => (routeKey(a) < routeKey(b) ? -1 : 1));
 }
@@ -56,14 +56,14 @@ export function labelledServices(tx: ReadTransaction): readonly Service[] {
   return tx.find('service', by.all()).filter(({ spec }) => hasHostLabel(spec));
 }
 
-type Claim = Host & { readonly service: Service };
+type RouteRequest = Host & { readonly service: Service };
 type Granted = { readonly host: Host; readonly spec: ServiceSpec | undefined };
 
 /**
  * The routes that services have been granted, against which further routes are checked. A name belongs to one stack,
  * with all its paths, and a path to one service. Services without a stack count as one stack.
  */
-export class Claims {
+export class GrantedRoutes {
   readonly #byName = new Map<string, Granted[]>();
   /** The same routes, by the wildcard that equals or covers their name. */
   readonly #byWildcard = new Map<string, Granted[]>();

@@ -40,8 +40,8 @@ export function isOwnNetwork({ user, facts }: Requester, network: Network | unde
 export function networkNameProblem(requester: Requester, stack: string, name: string): string | undefined {
   const existing = requester.facts.named('network', name);
   if (existing === undefined) {
-    const claim = nameConflict(requester, stack, name.toLowerCase());
-    return claim && `${claim}; choose another, such as one that begins with ${stack}_`;
+    const conflict = nameConflict(requester, stack, name.toLowerCase());
+    return conflict && `${conflict}; choose another, such as one that begins with ${stack}_`;
   }
   if (isOwnNetwork(requester, existing)) return undefined;
   return `${nameOf(existing)} exists, and is not only for the user's stacks; choose another name, or declare it as external and let an admin grant it`;

@@ -56,8 +56,8 @@ export function hiddenDeployment(swarm: Quoted, deployment: Deployment): Deploym
  * Returns the function that masks a service's reason. If the quoted task is gone, its secret values are unknown. The
  * text that the leader masked at the time is then used, and without one the whole reason is hidden.
  */
-function maskOf(swarm: Quoted, member: DeployedService): (text: string) => string {
-  const { serviceId, reason, maskedReason, endedTaskIds } = member;
+function maskOf(swarm: Quoted, deployed: DeployedService): (text: string) => string {
+  const { serviceId, reason, maskedReason, endedTaskIds } = deployed;
   if (reason === '') return (text) => text;
   const service = swarm.serviceOf(serviceId);
   const tasks = swarm.tasksOf(serviceId);

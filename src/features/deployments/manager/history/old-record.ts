@@ -45,16 +45,16 @@ interface OldDeployment {
   readonly by: keyof typeof ORIGINS;
 }
 
-/** The JSON of an old record. `members` are the stack's services. A member's `version` is "SERVICE_ID SPEC_VERSION". */
-interface OldRecord<Member = TrackedService> {
+/** The JSON of an old record. `members` are the stack's services. An entry's `version` is "SERVICE_ID SPEC_VERSION". */
+interface OldRecord<Entry = TrackedService> {
   readonly last: OldDeployment;
   readonly lastMs: number;
-  readonly members: readonly Member[];
+  readonly members: readonly Entry[];
   readonly wentBack?: { revision: number; deployment?: number; why: string; atMs: number; isData: boolean };
   readonly tooLargeSinceMs?: number;
 }
 
-type OldMember = Omit<TrackedService, 'changedIn'> & { version: string; changedIn: OldDeployment; updatedIn: number };
+type OldService = Omit<TrackedService, 'changedIn'> & { version: string; changedIn: OldDeployment; updatedIn: number };
 
 type Unpacked = OldRecord & { readonly updatedLast: readonly TrackedService[] };
 
@@ -82,7 +82,7 @@ export function withOldRecord(
   const lastWithStatus = stored.findLast(({ stackStatus }) => stackStatus !== undefined);
   const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
   const byOlderLeader = stored.filter(({ number }) => number > (lastWithStatus?.number ?? 0));
-  const missedUpdates = old.members.filter((member) => isMissedUpdate(tx, member, tracked.get(member.name)));
+  const missedUpdates = old.members.filter((entry) => isMissedUpdate(tx, entry, tracked.get(entry.name)));
   const [first] = byOlderLeader;
   const isRepeated = lastWithStatus !== undefined && first !== undefined && isRepetition(first, tracked, missedUpdates);
   const repeated = isRepeated ? first : undefined;
@@ -98,8 +98,8 @@ export function withOldRecord(
     if (change === DeployedService_Change.REMOVED && tracked.get(name)?.serviceId !== '') tracked.delete(name);
   }
   const isNew = new Set(missedUpdates);
-  for (const member of old.members)
-    tracked.set(member.name, mergeTracked(member, tracked.get(member.name), isNew.has(member), shift));
+  for (const entry of old.members)
+    tracked.set(entry.name, mergeTracked(entry, tracked.get(entry.name), isNew.has(entry), shift));
   if (!isListed)
     history.push(lastOldDeployment(tx, old, { ...next, number: Math.max(next.number, old.last.number + shift) }));
   const newest = history.pop() ?? known;
@@ -119,10 +119,10 @@ export function withOldRecord(
  * Whether the old record has an update of this service that the stored status (`own`) lacks. The service itself is
  * checked too, because an older leader that finds no old record notes every service as just updated.
  */
-function isMissedUpdate(tx: ReadTransaction, member: TrackedService, own: TrackedService | undefined): boolean {
+function isMissedUpdate(tx: ReadTransaction, entry: TrackedService, own: TrackedService | undefined): boolean {
   if (own === undefined) return true;
-  if (isSameVersion(member, own) && (member.failure ?? own.failure)?.startedMs === own.failure?.startedMs) return false;
-  const service = tx.get('service', member.serviceId);
+  if (isSameVersion(entry, own) && (entry.failure ?? own.failure)?.startedMs === own.failure?.startedMs) return false;
+  const service = tx.get('service', entry.serviceId);
   return service === undefined || updateOf(service, own) !== undefined;
 }
 
@@ -144,18 +144,18 @@ function isRepetition(
 }
 
 function mergeTracked(
-  member: TrackedService,
+  entry: TrackedService,
   own: TrackedService | undefined,
   isNew: boolean,
   shift: number,
 ): TrackedService {
   const known = own?.crashes ?? [];
-  const others = member.crashes.filter(({ digest }) => !known.some((crash) => crash.digest === digest));
+  const others = entry.crashes.filter(({ digest }) => !known.some((crash) => crash.digest === digest));
   const crashes = [...others, ...known].slice(-CRASHES_MAX);
   if (own !== undefined && !isNew) return { ...own, crashes };
-  const isUnchanged = own?.digest === member.digest && member.failure === undefined;
-  const { changedIn, changedBy } = isUnchanged ? own : { ...member, changedIn: member.changedIn + shift };
-  return { ...member, changedIn, changedBy, crashes };
+  const isUnchanged = own?.digest === entry.digest && entry.failure === undefined;
+  const { changedIn, changedBy } = isUnchanged ? own : { ...entry, changedIn: entry.changedIn + shift };
+  return { ...entry, changedIn, changedBy, crashes };
 }
 
 function lastOldDeployment(
@@ -186,11 +186,11 @@ function withWentBack(history: readonly Deployment[], { wentBack }: OldRecord): 
 function unpacked({ payload }: Resource): Unpacked | undefined {
   try {
     const text = inflateRawSync(payload?.value ?? new Uint8Array(), { maxOutputLength: UNPACKED_BYTES_MAX }).toString();
-    const record = JSON.parse(text) as OldRecord<OldMember>;
-    const members = record.members.map(({ version, changedIn, ...member }) => {
+    const record = JSON.parse(text) as OldRecord<OldService>;
+    const members = record.members.map(({ version, changedIn, ...entry }) => {
       const [serviceId = '', index = 0] = version.split(' ');
       const changed = { changedIn: changedIn.number, changedBy: ORIGINS[changedIn.by] };
-      return create(TrackedServiceSchema, { ...member, ...changed, serviceId, specVersion: BigInt(index) });
+      return create(TrackedServiceSchema, { ...entry, ...changed, serviceId, specVersion: BigInt(index) });
     });
     const updatedLast = members.filter((_, at) => record.members[at]?.updatedIn === record.last.number);
     // Encode the values once as a test. That throws for values of the wrong type, which must not reach the store.

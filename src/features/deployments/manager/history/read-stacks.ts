@@ -76,9 +76,9 @@ export async function readStacks(
   byStack.delete('');
   const deployments = Map.groupBy(deploymentsIn(recorded.resources), ({ stack }) => stack);
   return [...byStack]
-    .map(([name, members]) => ({
+    .map(([name, services]) => ({
       name,
-      services: members,
+      services,
       revisions: sortedRevisions(resources, name),
       deployments: deployments.get(name) ?? [],
     }))

@@ -1,0 +1,46 @@
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { setTimeout } from 'node:timers/promises';
+
+import { expect, it, onTestFinished } from 'vitest';
+
+import { NEVER } from '../../../base/index.js';
+import { fingerprintFiles } from './volume-files.js';
+
+/** The times of files advance with the ticks of the kernel. */
+const TICK_MS = 20;
+
+it.each<[string, (file: string) => unknown, boolean]>([
+  ['read', (file) => readFileSync(file), false],
+  ['removed', (file) => rmSync(file), true],
+  ['renamed', (file) => renameSync(file, `${file}2`), true],
+  ['given another mode', (file) => chmodSync(file, 0o600), true],
+  [
+    'overwritten with its old size and time',
+    (file) => {
+      writeFileSync(file, 'new');
+      utimesSync(file, 1, 1);
+    },
+    true,
+  ],
+])('tells whether a file was changed if it is %s', async (_, use, isChanged) => {
+  const root = mkdtempSync(`${tmpdir()}/fingerprint-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  mkdirSync(`${root}/base`);
+  writeFileSync(`${root}/base/table`, 'old');
+  utimesSync(`${root}/base/table`, 1, 1);
+  const before = await fingerprintFiles(root, NEVER);
+  await setTimeout(TICK_MS);
+  use(`${root}/base/table`);
+  expect((await fingerprintFiles(root, NEVER)) !== before).toBe(isChanged);
+  expect(await fingerprintFiles(`${root}/gone`, NEVER)).toBeUndefined();
+});

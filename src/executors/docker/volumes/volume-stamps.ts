@@ -1,0 +1,88 @@
+import { basename, dirname } from 'node:path';
+
+import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
+import type { CopyCause } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
+import { NodeDisk } from '../../../platform/storage/disk.js';
+import type { Engine } from '../engine/engine.js';
+
+const FILE = 'swarmkit-stamp.json';
+
+const NO_STAMP: Stamp = { id: '', movedTo: '' };
+
+/**
+ * Keeps a stamp as a file beside the `_data` directory of a volume, where the engine removes it with the volume and no
+ * container sees it. The engine's API offers nothing better: labels cannot be added later, and `CreatedAt` changes when
+ * the engine is upgraded or its directory is copied to another disk.
+ */
+export class EngineStamps implements VolumeStamps {
+  readonly #disk = new NodeDisk();
+
+  constructor(
+    private readonly engine: Engine,
+    readonly usersOf: VolumeStamps['usersOf'],
+  ) {}
+
+  async read(name: string, signal: AbortSignal): Promise<StampedVolume> {
+    const { exists, directory } = await this.#find(name, signal);
+    if (directory === undefined) return { exists };
+    try {
+      return { exists, stamp: stampIn(await this.#disk.readFile(`${directory}/${FILE}`)) };
+    } catch (error) {
+      if (isSwarmError(error, Code.NOT_FOUND)) return { exists, stamp: NO_STAMP };
+      if (isSwarmError(error, Code.PERMISSION_DENIED)) return { exists };
+      throw error;
+    }
+  }
+
+  async write(name: string, stamp: Stamp, signal: AbortSignal): Promise<void> {
+    const { directory } = await this.#find(name, signal);
+    if (directory === undefined) return;
+    await this.#disk.writeFileAtomic(`${directory}/${FILE}`, Buffer.from(JSON.stringify(stamp)), 0o600);
+    // The engine does not sync a new volume, and one that a power cut takes back would count as removed.
+    await this.#disk.syncDirectory(dirname(directory));
+  }
+
+  async #find(name: string, signal: AbortSignal): Promise<{ readonly exists: boolean; readonly directory?: string }> {
+    const path = `/volumes/${encodeURIComponent(name)}`;
+    const volume = await this.engine.find<{ readonly Driver: string; readonly Mountpoint: string }>(path, signal);
+    if (volume === undefined) return { exists: false };
+    const isLocal = volume.Driver === 'local' && basename(volume.Mountpoint) === '_data';
+    const directory = isLocal ? await this.engine.localPath(dirname(volume.Mountpoint)) : undefined;
+    return directory === undefined ? { exists: true } : { exists: true, directory };
+  }
+}
+
+function stampIn(content: Uint8Array): Stamp {
+  try {
+    const fields = JSON.parse(Buffer.from(content).toString()) as Record<string, unknown>;
+    const { id, movedTo, fingerprint, outdatedMs } = fields;
+    const departure = departureIn(fields['departure']);
+    if (typeof id !== 'string' || typeof movedTo !== 'string') return NO_STAMP;
+    return {
+      id,
+      movedTo,
+      ...(typeof fingerprint === 'string' && { fingerprint }),
+      ...(typeof outdatedMs === 'number' && { outdatedMs }),
+      ...(departure && { departure }),
+    };
+  } catch {
+    return NO_STAMP;
+  }
+}
+
+function departureIn(value: unknown): Stamp['departure'] {
+  const { cause, atMs, backupMs, isDiscontinued } = (value ?? {}) as Record<string, unknown>;
+  if (!isCause(cause)) return undefined;
+  return {
+    cause,
+    isDiscontinued: isDiscontinued === true,
+    ...(typeof atMs === 'number' && { atMs }),
+    ...(typeof backupMs === 'number' && { backupMs }),
+  };
+}
+
+/** A later release may have written a number that this one does not know. It is passed on to the leader. */
+function isCause(value: unknown): value is CopyCause {
+  return Number.isInteger(value);
+}
