@@ -68,7 +68,8 @@ export class SimVolumes implements LocalVolumes {
   readonly stamps: VolumeStamps = {
     read: async (name) => {
       const volume = this.volumes.get(name);
-      return { exists: volume !== undefined, stamp: volume && (volume.stamp ?? { id: '', movedTo: '' }) };
+      const stamp = volume && (volume.stamp ?? { id: '', movedTo: '' });
+      return { exists: volume !== undefined, stamp, directory: volume?.device };
     },
     write: async (name, stamp) => {
       const volume = this.volumes.get(name);

@@ -25,6 +25,8 @@ export interface StampedVolume {
   readonly exists: boolean;
   /** Undefined if the volume cannot have one, because its directory is out of reach. */
   readonly stamp?: Stamp | undefined;
+  /** For a project's folder: the directory of this node to which the volume is bound. */
+  readonly directory?: string | undefined;
 }
 
 /**

@@ -137,14 +137,15 @@ async function loseNode(user: CopiesUser): Promise<string> {
   return name;
 }
 
-/** A folder of the host loses its files with its volume. */
+/** A folder of the host keeps its files. */
 function loseVolume(user: CopiesUser): void {
   const { application, swarm } = user.stage;
   const place = user.pick([...application.places.values()].filter(({ node }) => user.stage.isOn(node)));
   const files = place && swarm.files(place.node, place.name);
   if (files === undefined) return;
+  const isBound = volumesOn(user, place.node).get(place.name)?.device !== undefined;
   user.removeVolume(place.node, place.name);
-  files.length = 0;
+  if (!isBound) files.length = 0;
 }
 
 async function restore(user: CopiesUser): Promise<void> {

@@ -228,7 +228,8 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     const executor = this.stage.executorOf(node);
     const { users, volumes } = executor.localVolumes;
     this.habits.note?.(`> docker volume rm ${name} on ${node}`);
-    this.stage.judge.destroys({ name, node, files: volumes.get(name)?.files ?? [] });
+    const { files = [], device } = volumes.get(name) ?? {};
+    if (device === undefined) this.stage.judge.destroys({ name, node, files });
     for (const [id, user] of users) if (user.volumes.includes(name)) executor.lose(id);
     volumes.delete(name);
   }

@@ -250,3 +250,36 @@ describe('another name', () => {
     expect(places('store_web')).toEqual(['w2']);
   });
 });
+
+describe('a folder whose volume was removed', () => {
+  const [VOLUME, DIRECTORY] = ['shop_folder.uploads', '/srv/shop/uploads'];
+
+  async function startWithoutVolume() {
+    const world = await start();
+    await world.deploy(uploadsFile());
+    await world.run('service scale shop_web=0');
+    await world.swarm.cluster.step(5_000);
+    const { localVolumes } = world.swarm.machine('m1').executor;
+    localVolumes.volumes.delete(VOLUME);
+    return { ...world, localVolumes };
+  }
+
+  it.each(['m1', 'w2'])('is named before an assignment to %s, and is outdated afterwards', async (node) => {
+    const { swarm, line, run } = await startWithoutVolume();
+    const said = await run(`data assign ${VOLUME} --node ${node} --yes`);
+    expect(said).toMatch(new RegExp(`warning: ${DIRECTORY} on m1 .*docker volume create .*device=${DIRECTORY} `));
+    await run('service scale shop_web=1');
+    expect(await run(`data assign ${VOLUME} --node w3 --yes`)).not.toContain(DIRECTORY);
+    await run('stack rm shop');
+    await run(`data assign ${VOLUME} --node ${node} --yes`);
+    expect((await swarm.run(line(uploadsFile(), 'store'))).text).toContain(`${DIRECTORY} on m1 is outdated`);
+  });
+
+  it('is served again without a warning once the volume is bound anew', async () => {
+    const { run, localVolumes, places } = await startWithoutVolume();
+    localVolumes.bind(VOLUME, DIRECTORY, 'true');
+    expect(await run(`data assign ${VOLUME} --node m1 --yes`)).not.toContain('warning');
+    await run('service scale shop_web=1');
+    expect(places('shop_web')).toEqual(['m1']);
+  });
+});

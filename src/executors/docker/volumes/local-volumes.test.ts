@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 
 import { Code, NEVER, SILENT_LOGGER, SwarmError } from '../../../base/index.js';
-import { DATA_MOVE_LABEL } from '../../../features/data/model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import { PRUNE_LABEL } from '../../../features/disks/model/index.js';
 import type { EngineRequest } from '../../../platform/docker-client/index.js';
 import { SimClock } from '../../../sim/clock.js';
@@ -160,6 +160,14 @@ describe('a volume that is open for a move', () => {
 
 describe('a stamp', () => {
   const STAMP = { id: 's', movedTo: 'w2', fingerprint: 'f', outdatedMs: 1 };
+
+  it.each([
+    ['with', { [DIRECTORY_LABEL]: 'true' }, '/srv/uploads'],
+    ['without', {}, undefined],
+  ])('comes with the bound directory only for a folder: %s the label', async (_, Labels, directory) => {
+    const { volumes } = begin({ Labels, Options: { o: 'bind', device: '/srv/uploads' } });
+    expect((await volumes.stamps.read('pg', NEVER)).directory).toBe(directory);
+  });
 
   it('is kept whole, beside the files', async () => {
     const { root, volumes } = begin();

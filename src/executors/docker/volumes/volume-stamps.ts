@@ -3,12 +3,17 @@ import { basename, dirname } from 'node:path';
 import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
 import type { CopyCause } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
+import { DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import { NodeDisk } from '../../../platform/storage/disk.js';
 import type { Engine } from '../engine/engine.js';
 
 const FILE = 'swarmkit-stamp.json';
 
 const NO_STAMP: Stamp = { id: '', movedTo: '' };
+
+type InspectedVolume = Readonly<
+  Record<'Driver' | 'Mountpoint', string> & Record<'Labels' | 'Options', Readonly<Record<string, string>> | null>
+>;
 
 /**
  * Keeps a stamp as a file beside the `_data` directory of a volume, where the engine removes it with the volume and no
@@ -24,32 +29,34 @@ export class EngineStamps implements VolumeStamps {
   ) {}
 
   async read(name: string, signal: AbortSignal): Promise<StampedVolume> {
-    const { exists, directory } = await this.#find(name, signal);
-    if (directory === undefined) return { exists };
+    const { path, ...found } = await this.#find(name, signal);
+    if (path === undefined) return found;
     try {
-      return { exists, stamp: stampIn(await this.#disk.readFile(`${directory}/${FILE}`)) };
+      return { ...found, stamp: stampIn(await this.#disk.readFile(path)) };
     } catch (error) {
-      if (isSwarmError(error, Code.NOT_FOUND)) return { exists, stamp: NO_STAMP };
-      if (isSwarmError(error, Code.PERMISSION_DENIED)) return { exists };
+      if (isSwarmError(error, Code.NOT_FOUND)) return { ...found, stamp: NO_STAMP };
+      if (isSwarmError(error, Code.PERMISSION_DENIED)) return found;
       throw error;
     }
   }
 
   async write(name: string, stamp: Stamp, signal: AbortSignal): Promise<void> {
-    const { directory } = await this.#find(name, signal);
-    if (directory === undefined) return;
-    await this.#disk.writeFileAtomic(`${directory}/${FILE}`, Buffer.from(JSON.stringify(stamp)), 0o600);
+    const { path } = await this.#find(name, signal);
+    if (path === undefined) return;
+    await this.#disk.writeFileAtomic(path, Buffer.from(JSON.stringify(stamp)), 0o600);
     // The engine does not sync a new volume, and one that a power cut takes back would count as removed.
-    await this.#disk.syncDirectory(dirname(directory));
+    await this.#disk.syncDirectory(dirname(dirname(path)));
   }
 
-  async #find(name: string, signal: AbortSignal): Promise<{ readonly exists: boolean; readonly directory?: string }> {
-    const path = `/volumes/${encodeURIComponent(name)}`;
-    const volume = await this.engine.find<{ readonly Driver: string; readonly Mountpoint: string }>(path, signal);
+  /** Also returns the path of the stamp, if this process can reach it. */
+  async #find(name: string, signal: AbortSignal): Promise<StampedVolume & { readonly path?: string }> {
+    const volume = await this.engine.find<InspectedVolume>(`/volumes/${encodeURIComponent(name)}`, signal);
     if (volume === undefined) return { exists: false };
-    const isLocal = volume.Driver === 'local' && basename(volume.Mountpoint) === '_data';
-    const directory = isLocal ? await this.engine.localPath(dirname(volume.Mountpoint)) : undefined;
-    return directory === undefined ? { exists: true } : { exists: true, directory };
+    const { Driver, Mountpoint, Labels, Options } = volume;
+    const isLocal = Driver === 'local' && basename(Mountpoint) === '_data';
+    const parent = isLocal ? await this.engine.localPath(dirname(Mountpoint)) : undefined;
+    const directory = Labels?.[DIRECTORY_LABEL] === undefined ? undefined : Options?.['device'];
+    return { exists: true, directory, ...(parent !== undefined && { path: `${parent}/${FILE}` }) };
   }
 }
 

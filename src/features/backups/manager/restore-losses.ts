@@ -8,7 +8,7 @@ import {
   type RestoredVolume,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
-import { contentOfCause, departure, lossOf } from '../../data/model/index.js';
+import { contentOfCause, departure, lossesOfDirectories, lossOf } from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
 /** When the snapshot that the volume gets was taken. Undefined if it gets none. */
@@ -46,7 +46,10 @@ export function lossesOfRestore(
     })
     .filter((loss) => loss !== undefined);
   // The command that returns to the current copies comes last.
-  return losses.toSorted((a, b) => Number(a.remedy !== '') - Number(b.remedy !== ''));
+  return [
+    ...lossesOfDirectories(copies),
+    ...losses.toSorted((a, b) => Number(a.remedy !== '') - Number(b.remedy !== '')),
+  ];
 }
 
 function lossOfCurrent(mode: RestoreMode, restored: RestoredVolume, copy: DataCopy, all: readonly RestoredVolume[]) {

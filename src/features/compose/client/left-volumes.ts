@@ -16,7 +16,9 @@ export async function checkNewDirectories(
   remarks: Remarks,
 ): Promise<void> {
   const mounted = newDirectories(project, placed, deployTarget);
-  const moved = deployTarget.records.filter((record) => record.earlierNodeIds.length > 0 || record.replaced);
+  const moved = deployTarget.records.filter(
+    (record) => record.earlierNodeIds.length > 0 || record.replaced || record.boundDirectory?.isOutdated,
+  );
   // Most projects mount some path of a node, such as the engine's socket. The nodes are asked only if there is a reason.
   if (mounted.length === 0 || (moved.length === 0 && mounted.every(({ path }) => path === undefined))) return;
   const realPath = (path: string): string => (deployTarget.isRemote !== true && docker.realPath?.(path)) || path;

@@ -40,10 +40,10 @@ export class VolumeInspector {
     departure?: Stamp['departure'],
   ): Promise<VolumeSight> {
     const change = { movedTo, fingerprint, departure };
-    const { exists, stamp } = await this.#turns.run(() => this.#stamped(volume, change, signal));
+    const { exists, stamp, directory = '' } = await this.#turns.run(() => this.#stamped(volume, change, signal));
     const users = exists ? await this.stamps.usersOf(volume, signal) : [];
     const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
-    return create(VolumeSightSchema, { volume, exists, runningTasks, ...(stamp && { stamp }) });
+    return create(VolumeSightSchema, { volume, exists, runningTasks, directory, ...(stamp && { stamp }) });
   }
 
   async #stamped(volume: string, change: StampChange, signal: AbortSignal): Promise<StampedVolume> {

@@ -45,8 +45,8 @@ export function refusedRemovalAdvice({ node, recorded }: NodeVolumes): readonly 
  * reported, because nothing suggests that it has changed.
  */
 export function removalLosses(nodeId: string, copies: readonly DataCopy[]): readonly DataLoss[] {
-  const isHarmless = ({ isSeen, departure }: DataCopy): boolean =>
-    !isSeen && (departure?.cause === CopyCause.MOVE || departure?.cause === CopyCause.UNKNOWN);
+  const isHarmless = ({ isSeen, isOutdated, departure }: DataCopy): boolean =>
+    !isSeen && isOutdated && (departure?.cause === CopyCause.MOVE || departure?.cause === CopyCause.UNKNOWN);
   return copies
     .filter((copy) => copy.nodeId === nodeId && !isHarmless(copy))
     .flatMap((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'leaves the swarm with that node') ?? []);

@@ -22,15 +22,17 @@ import {
   departure,
   homeName,
   isAt,
+  lossesOfDirectories,
   lossOf,
   recordAfterScaling,
   tasksOfVolume,
+  wasRemoved,
   withCopyLeft,
   withCurrentDeparted,
   withOtherFiles,
   type KnownCopy,
 } from '../model/index.js';
-import { wasRemoved, withCheckResult } from './checks.js';
+import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
@@ -146,6 +148,7 @@ function lossesOf(
     );
   });
   return [
+    ...lossesOfDirectories(copies),
     ...own,
     ...lossesOfFellows(
       tx,

@@ -15,7 +15,16 @@ import {
 import { refusal } from '../../../base/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { checkOf, dataOfTask, dataRecord, isMoving, mustHandOver, putDataRecord } from '../model/index.js';
+import {
+  checkOf,
+  dataOfTask,
+  dataRecord,
+  isMoving,
+  mustHandOver,
+  putDataRecord,
+  wasRemoved,
+  withBoundDirectory,
+} from '../model/index.js';
 import { serviceNeeding } from '../model/needed-volumes.js';
 import type { DataDeps } from './deps.js';
 import { noteFiles } from './image-volumes.js';
@@ -71,7 +80,7 @@ export function volumeChecksService(deps: DataDeps): BoundService {
  * Returns the record with the result of a check: the node has the recorded volume, or the volume is missing, outdated
  * or recreated. A record that has no stamp id yet accepts the volume that the node has, and stores its stamp id.
  */
-export function withCheckResult(record: DataRecord, { exists, stamp }: VolumeSight): DataRecord {
+export function withCheckResult(record: DataRecord, { exists, stamp, directory }: VolumeSight): DataRecord {
   if (!exists && record.isNew) return record;
   const { nodeId, moveId } = record;
   const before = checkOf(record);
@@ -88,7 +97,7 @@ export function withCheckResult(record: DataRecord, { exists, stamp }: VolumeSig
   const lacksStamp = recordedStampId === '' || seenStampId === undefined;
   const isRecreated = lacksStamp ? wasRemoved(record) : seenStampId !== recordedStampId;
   if (isRecreated) return withCheck(VolumeTrouble.MADE_ANEW, recordedStampId);
-  const adopted = withCheck(VolumeTrouble.NONE, recordedStampId || (seenStampId ?? ''));
+  const adopted = withBoundDirectory(withCheck(VolumeTrouble.NONE, recordedStampId || (seenStampId ?? '')), directory);
   return before === undefined ? { ...adopted, untoldNodeIds: record.earlierNodeIds } : adopted;
 }
 
@@ -106,15 +115,6 @@ export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, sign
   const current = await checkHome(record, deps, signal);
   const text = deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)));
   if (text !== undefined) throw refusal(text);
-}
-
-/**
- * Whether the last check has found the volume missing or recreated. On a node that cannot write stamps, this is the
- * only sign that a volume of the same name is not the recorded one.
- */
-export function wasRemoved(record: DataRecord): boolean {
-  const trouble = checkOf(record)?.trouble;
-  return trouble === VolumeTrouble.MISSING || trouble === VolumeTrouble.MADE_ANEW;
 }
 
 /**

@@ -12,6 +12,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   baseName,
   copiesOf,
+  dataRecord,
   dataRecords,
   isAsideName,
   isPerSlot,
@@ -117,9 +118,13 @@ function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: Cop
   const users = volumeUsers(tx);
   const isOfSwarm = (name: string): boolean =>
     recorded.has(name) || users.of(name).length > 0 || byName.get(name)?.some(wasLeftBySwarm) === true;
+  const directoriesOf = (name: string): readonly string[] => [
+    dataRecord(tx, name)?.boundDirectory?.path ?? '',
+    ...(byName.get(name) ?? []).map(({ directory }) => directory),
+  ];
   const isAskedFor = (name: string): boolean =>
     volumes.some((pattern) => slotOfVolume(pattern, name) !== undefined) ||
-    byName.get(name)?.some(({ directory }) => directories.some((other) => areNested(directory, other))) === true;
+    directoriesOf(name).some((directory) => directories.some((other) => areNested(directory, other)));
   const known = [...recorded, ...byName.keys()].filter(
     volumes.length + directories.length === 0 ? isOfSwarm : isAskedFor,
   );

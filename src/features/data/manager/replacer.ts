@@ -28,6 +28,7 @@ import {
   servicesOf,
   tasksOfVolume,
   volumeUsers,
+  wasRemoved,
   withCurrentDeparted,
   withFormerAt,
   withOtherFiles,
@@ -35,7 +36,7 @@ import {
   type KnownCopy,
 } from '../model/index.js';
 import { assign } from './assign.js';
-import { checkHome, withCheckResult, wasRemoved } from './checks.js';
+import { checkHome, withCheckResult } from './checks.js';
 import type { VolumeClaims } from './claims.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';

@@ -9,9 +9,9 @@ import {
   OLD_COPY_STACK_LABEL,
   RESTORE_ASIDE_CONTENT,
   type DeletionFacts,
+  wasRemoved,
   type VolumeInstance,
 } from '../model/index.js';
-import { wasRemoved } from './checks.js';
 
 type Origin = DeletionFacts['origin'];
 

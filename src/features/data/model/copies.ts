@@ -70,6 +70,7 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
   const isFolder = kind === DataCopy_Kind.DIRECTORY;
   const instance = isFolder ? undefined : copy.instance;
   const { labels = {}, hasDriver = false, directory = '' } = copy.instance ?? {};
+  const boundTo = hasDriver ? directory : '';
   const undoPlace = record && undoPlaceOf(record);
   const described = create(DataCopySchema, {
     volume,
@@ -77,7 +78,7 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
     name,
     nodeId,
     hostname: hostnameOf(copy, family),
-    directory: isFolder || hasDriver ? directory : '',
+    directory: isFolder ? name : boundTo,
     departure,
     isSeen: copy.instance !== undefined,
     isOutdated,
@@ -93,7 +94,12 @@ function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'co
   const { kind, departure, instance, former, isOutdated } = copy;
   const unknown = (content: string) => ({ standing: CopyStanding.UNKNOWN, content });
   if (departure === undefined) return { standing: CopyStanding.CURRENT, content: 'the current files' };
-  if (kind === DataCopy_Kind.DIRECTORY) return unknown(`the files from before they moved into volume ${family.volume}`);
+  if (kind === DataCopy_Kind.DIRECTORY && departure.cause === CopyCause.MOVE)
+    return unknown(`the files from before they moved into volume ${family.volume}`);
+  if (kind === DataCopy_Kind.DIRECTORY)
+    return unknown(
+      `the ${isOutdated ? 'earlier' : 'current'} files of ${family.volume}, whose volume was removed there`,
+    );
   if (instance?.details?.isEmpty === true) return { standing: CopyStanding.CONTAINED, content: 'no files' };
   const { cause } = departure;
   // A label says what was set aside, but not whether another copy has the same.

@@ -7,6 +7,7 @@ import {
   NodeStatus_State,
   recordKind,
   unpacked,
+  VolumeTrouble,
   withCaseKept,
   type DataRecord,
   type Node,
@@ -56,6 +57,15 @@ export function movingWord({ restoreId }: DataRecord): 'moved' | 'restored' {
  */
 export function checkOf({ check, nodeId, moveId }: DataRecord): VolumeCheck | undefined {
   return check?.nodeId === nodeId && check.moveId === moveId ? check : undefined;
+}
+
+/**
+ * Whether the last check has found the volume missing or recreated. On a node that cannot write stamps, this is the
+ * only sign that a volume of the same name is not the recorded one.
+ */
+export function wasRemoved(record: DataRecord): boolean {
+  const trouble = checkOf(record)?.trouble;
+  return trouble === VolumeTrouble.MISSING || trouble === VolumeTrouble.MADE_ANEW;
 }
 
 /**

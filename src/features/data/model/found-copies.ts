@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { checkOf, moveTarget } from './data-record.js';
+import { checkOf, moveTarget, wasRemoved } from './data-record.js';
 import { byLastUse, nodesUsing, servicesOf, tasksOfVolume } from './data-records.js';
 import { departure, formerCopiesOf, isAt } from './former-copies.js';
 import { COPY_LABEL, OLD_COPY_LABEL } from './labels.js';
@@ -61,7 +61,7 @@ export function findCopies(
       !seen.some((one) => isAt(one, copy) || (copy.former !== undefined && one.former === copy.former)) &&
       !expected.slice(0, at).some((one) => isAt(one, copy)),
   );
-  return [...seen, ...unseen];
+  return [...seen, ...unseen, ...unboundDirectory(record, { instances, answeredNodeIds })];
 }
 
 /** The nodes on which tasks use the volume, or will when they start. */
@@ -142,6 +142,21 @@ function folderBeside(instance: VolumeInstance): readonly FoundCopy[] {
   if (name === '' || hasDriver) return [];
   const why = departure(CopyCause.MOVE, undefined);
   return [{ kind: DataCopy_Kind.DIRECTORY, name, nodeId, instance, departure: why, isOutdated: true }];
+}
+
+/** The host's folder to which the volume was bound, if no volume on its node tells of it any more. */
+function unboundDirectory(
+  record: DataRecord | undefined,
+  { instances, answeredNodeIds }: CopySights,
+): readonly FoundCopy[] {
+  if (record?.boundDirectory === undefined) return [];
+  const { nodeId, path: name } = record.boundDirectory;
+  const isOutdated = record.boundDirectory.isOutdated || nodeId !== record.nodeId;
+  const isUnbound = answeredNodeIds.has(nodeId)
+    ? !instances.some((one) => one.nodeId === nodeId && one.directory === name)
+    : !isOutdated && wasRemoved(record);
+  const why = departure(CopyCause.UNKNOWN, undefined);
+  return isUnbound ? [{ kind: DataCopy_Kind.DIRECTORY, name, nodeId, departure: why, isOutdated }] : [];
 }
 
 /** The other copies that the record knows of, newest first. */

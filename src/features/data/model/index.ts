@@ -1,3 +1,4 @@
+export * from './bound-directory.js';
 export * from './copies.js';
 export * from './copy-losses.js';
 export * from './data-label.js';

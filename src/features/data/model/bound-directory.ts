@@ -1,0 +1,52 @@
+// The volume of a project's folder may be bound to a directory of its node. `docker volume rm` leaves the files in that
+// directory, but the node no longer knows of them. So the volume's record remembers the directory.
+import {
+  BoundDirectorySchema,
+  create,
+  DataCopy_Kind,
+  DataLoss_Fate,
+  type DataCopy,
+  type DataLoss,
+  type DataRecord,
+} from '../../../api/index.js';
+import { argv, commandLine, type Argv } from '../../../base/index.js';
+import { lossOf } from './copy-losses.js';
+import { DIRECTORY_LABEL } from './labels.js';
+
+/** Linux's PATH_MAX. A node reports the path, and the record stores it. */
+const PATH_LENGTH_MAX = 4_096;
+
+/**
+ * Notes where the files are that the volume's tasks use.
+ * @param path the directory to which the recorded node has bound the volume; empty if the engine keeps its files.
+ */
+export function withBoundDirectory(record: DataRecord, path: string): DataRecord {
+  const { nodeId, boundDirectory } = record;
+  if (path.startsWith('/') && path.length < PATH_LENGTH_MAX)
+    return { ...record, boundDirectory: create(BoundDirectorySchema, { nodeId, path }) };
+  return boundDirectory === undefined ? record : { ...record, boundDirectory: { ...boundDirectory, isOutdated: true } };
+}
+
+/** What a restore or an assignment of these copies' volumes leaves behind in directories of the hosts. */
+export function lossesOfDirectories(copies: readonly DataCopy[]): readonly DataLoss[] {
+  return copies.filter(isLatestDirectory).flatMap((copy) => {
+    const { volume, name, nodeId, hostname } = copy;
+    const isRecreated = copies.some((one) => one.name === volume && one.nodeId === nodeId && one.isSeen);
+    const steps = [...(isRecreated ? [argv`docker volume rm ${volume}`] : []), bindingCommand(volume, name)].map(
+      (step) => commandLine(step),
+    );
+    const assign = commandLine(argv`swarmctl data assign ${volume} --node ${hostname}`);
+    const text = `to continue with that folder instead, run ${steps.join(' and ')} on ${hostname}, and then ${assign}`;
+    return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', { text, command: '' }) ?? [];
+  });
+}
+
+function bindingCommand(volume: string, directory: string): Argv {
+  const [label, device] = [`${DIRECTORY_LABEL}=true`, `device=${directory}`];
+  return argv`docker volume create --label ${label} --opt type=none --opt o=bind --opt ${device} ${volume}`;
+}
+
+/** Whether this is a directory that has the latest files of a volume, which itself was removed. */
+function isLatestDirectory({ kind, isOutdated }: DataCopy): boolean {
+  return kind === DataCopy_Kind.DIRECTORY && !isOutdated;
+}
