@@ -2,7 +2,7 @@
 // group's services is one member.
 import { nameOf, stackOf, wrongLabel, type Service, type ServiceSpec } from '../api/index.js';
 import { isDeclared } from './job-kinds.js';
-import { MEMBER_OF_LABEL } from './labels.js';
+import { isPreviewTask, MEMBER_OF_LABEL } from './labels.js';
 
 type HasSpec = Pick<Service, 'spec'>;
 
@@ -15,8 +15,16 @@ export function checkMemberLabel(value: string, spec: ServiceSpec): void {
   }
 }
 
-/** The name of the service's replicated group, if it has one. */
-export function memberOf({ spec }: HasSpec): string | undefined {
+/**
+ * The name of the service's replicated group, if it has one. A preview has none, because it need not stay available:
+ * its services may share a node, and nothing waits for their health.
+ */
+export function memberOf(service: HasSpec): string | undefined {
+  return isPreviewTask(service.spec?.task) ? undefined : declaredGroupOf(service);
+}
+
+/** The group that the service's label names, also in a preview. Two tasks of such a replica must never run at once. */
+export function declaredGroupOf({ spec }: HasSpec): string | undefined {
   return spec?.mode.case === 'replicated' ? spec.annotations?.labels[MEMBER_OF_LABEL] : undefined;
 }
 

@@ -16,6 +16,14 @@ export function heldReservations(spec: TaskSpec | undefined): Resources | undefi
   return reservations === undefined || isPreviewTask(spec) ? undefined : reservations;
 }
 
+/**
+ * Whether a safe drain may wait for the task. It never does for a preview's, which could hold it up for days. Such a
+ * task stops when the node is drained, and starts on another node if it can.
+ */
+export function mayHoldUpDrain({ spec }: Task): boolean {
+  return !isPreviewTask(spec);
+}
+
 export function previewAddressesMax(subnetSize: number): number {
   return Math.floor(subnetSize * ADDRESS_SHARE);
 }

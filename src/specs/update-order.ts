@@ -9,7 +9,7 @@ import {
 import { dataOfTask, servedFiles, sharesData } from '../features/data/model/index.js';
 import { holdsPortOfNode, keepsAddress } from '../features/ports/model/index.js';
 import type { ReadTransaction } from '../store/index.js';
-import { memberOf } from './members.js';
+import { declaredGroupOf } from './members.js';
 
 /**
  * Whether the new task of a slot starts before the old one stops. That needs the order `start-first`, and two tasks
@@ -39,7 +39,7 @@ function servesDatabase(tx: ReadTransaction, { id, spec }: Service, slot: readon
 /** Whether the order of the service's current update, which may be a rollback, is `start-first`. */
 export function asksToStartFirst({ spec, updateStatus }: Service): boolean {
   // Two tasks of one member of a replicated group would both claim its identity.
-  if (memberOf({ spec }) !== undefined) return false;
+  if (declaredGroupOf({ spec }) !== undefined) return false;
   const isRollback = updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
   return (isRollback ? spec?.rollback : spec?.update)?.order === UpdateConfig_UpdateOrder.START_FIRST;
 }

@@ -1,7 +1,11 @@
 import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
 import { argv, commandLine, humanSize, listOf, refusal } from '../../../base/index.js';
-import { volumesOn } from '../../../features/data/client/node-volumes.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
+import {
+  previewsAdvice,
+  volumesToDrain,
+  type DrainedPreviews,
+} from '../../../features/previews/client/drained-previews.js';
 import { resolveNode, resolveReadyNode } from '../../../features/resolve.js';
 import { followAsStep } from '../as-step.js';
 import { confirm } from '../confirm.js';
@@ -37,10 +41,12 @@ export async function drainWithData(
   const node = await resolveNode(session, given);
   const targetIds = await Promise.all((flags.to ?? []).map(async (to) => (await resolveReadyNode(session, to)).id));
   if (targetIds.includes(node.id)) throw new UsageError(`--to: name another node than ${given}, which is drained`);
+  const { unrecorded, previews } = await volumesToDrain(session, node);
   const { moves, movedServiceIds } = await session.data
-    .planDrain({ nodeId: node.id, targetIds }, session.stream)
+    .planDrain({ nodeId: node.id, targetIds, stayingVolumes: [...previews.volumes] }, session.stream)
     .catch(explainOlderLeader('move the volumes of a node in a drain'));
-  await showPlan(session, node, moves);
+  await showPlan(session, node, moves, unrecorded);
+  await notePreviews(session, node, previews);
   if (flags.plan === true) return;
   if (moves.length > 0 && flags.yes !== true) await confirm(session, `Move these volumes, and drain ${given}?`);
   try {
@@ -61,8 +67,18 @@ export async function drainWithData(
   await session.report.result(removalSteps(node, given, nodes, session.flags), { isOutput: true });
 }
 
+export async function notePreviews(session: Session, node: Node, previews: DrainedPreviews): Promise<void> {
+  const advice = previewsAdvice(node, previews);
+  if (advice !== undefined) await session.report.note(advice.text, ...advice.remedies);
+}
+
 /** @throws if a volume fits nowhere. */
-async function showPlan(session: Session, node: Node, moves: readonly VolumeMove[]): Promise<void> {
+async function showPlan(
+  session: Session,
+  node: Node,
+  moves: readonly VolumeMove[],
+  unrecorded: readonly string[],
+): Promise<void> {
   const rows = moves.map(({ volumes, sizeBytes, hostname, services }) => [
     volumes.join(', '),
     sizeBytes === undefined ? 'unknown' : humanSize(sizeBytes),
@@ -71,7 +87,6 @@ async function showPlan(session: Session, node: Node, moves: readonly VolumeMove
   ]);
   if (rows.length === 0) await session.note(`node ${shownNodeName(node)} has no volumes to move`);
   else await session.print(session.table(COLUMNS, rows));
-  const { unrecorded } = await volumesOn(session, node);
   if (unrecorded.length > 0) session.report.warn(untrackedText(unrecorded));
   const stuck = moves.filter(({ nodeId }) => nodeId === '');
   for (const { volumes, refusals } of stuck) {
@@ -83,7 +98,7 @@ async function showPlan(session: Session, node: Node, moves: readonly VolumeMove
 }
 
 async function checkNothingLeft(session: Session, node: Node): Promise<void> {
-  const { recorded, unrecorded } = await volumesOn(session, node);
+  const { recorded, unrecorded } = await volumesToDrain(session, node);
   const name = shownNodeName(node);
   if (recorded.length > 0) throw refusal(`node ${name} still has ${listOf(recorded.map((volume) => volume.name))}`);
   if (unrecorded.length === 0) return;

@@ -3,7 +3,8 @@ import { Option } from 'commander';
 import type { NodeSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, counted, oneLine, SwarmError } from '../../../base/index.js';
 import { drainAdvice } from '../../../features/data/client/node-advice.js';
-import { volumesOn } from '../../../features/data/client/node-volumes.js';
+import { volumesOn, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
+import { volumesToDrain } from '../../../features/previews/client/drained-previews.js';
 import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
 import { asStep } from '../as-step.js';
@@ -12,7 +13,7 @@ import { listOption, type Noun } from '../program.js';
 import { resolveNode } from '../../../features/resolve.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
-import { drainWithData, type MoveDataFlags } from './drain-data.js';
+import { drainWithData, notePreviews, type MoveDataFlags } from './drain-data.js';
 
 /** Maximum number of reasons that one line shows for waiting tasks. */
 const REASONS_MAX = 3;
@@ -44,8 +45,11 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       ],
     },
     async (session, nodes, flags) => {
-      const drain = async (given: string, change: (spec: NodeSpec) => NodeSpec): Promise<void> => {
-        const volumes = await volumesOn(session, await resolveNode(session, given));
+      const drain = async (
+        given: string,
+        volumes: NodeVolumes,
+        change: (spec: NodeSpec) => NodeSpec,
+      ): Promise<void> => {
         await changeNode(session, given, change);
         const { lines, remedies } = drainAdvice(volumes);
         if (lines.length > 0) await session.report.note(lines.map(oneLine).join('\n'), ...remedies);
@@ -54,14 +58,19 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       if (misplaced !== undefined) throw new UsageError(`--${misplaced}: only with --move-data`);
       if (flags.wait !== true && flags.moveData !== true) {
         if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
-        await forEach(session, nodes, (given) => drain(given, drainedNode));
+        await forEach(session, nodes, async (given) =>
+          drain(given, await volumesOn(session, await resolveNode(session, given)), drainedNode),
+        );
         if (!session.terminal.isInputTyped) return;
         return session.report.note(
           'note: all tasks there stop at once; with --wait, a drain starts their replacements first',
         );
       }
       const drainSafely = async (given: string): Promise<void> => {
-        await drain(given, safelyDrainedNode);
+        const volumes = await volumesToDrain(session, await resolveNode(session, given));
+        // With --move-data, the plan has said it.
+        if (flags.moveData !== true) await notePreviews(session, volumes.node, volumes.previews);
+        await drain(given, volumes, safelyDrainedNode);
         await follow(session, given);
         if (flags.moveData !== true) await session.report.result(`node ${given}: drained`);
       };

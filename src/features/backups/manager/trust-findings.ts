@@ -10,10 +10,11 @@ import {
   type Finding,
 } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { fellowVolumes } from '../../data/model/fellow-volumes.js';
-import { dataRecords, volumeUsers } from '../../data/model/index.js';
+import { dataRecords, servicesOf, volumeUsers } from '../../data/model/index.js';
 import {
   allTests,
   backedUpBy,
@@ -166,6 +167,11 @@ function lastRestore({ restoredAt }: BackupTests): string {
     : `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
 }
 
+/** A preview cannot have backups. */
+function isOfPreview(tx: ReadTransaction, volume: string): boolean {
+  return servicesOf(tx, [volume]).some(({ spec }) => isPreviewTask(spec?.task));
+}
+
 /**
  * Reports databases and uploads without a backup job. These are notes, not warnings: the user may back them up in
  * another way, and a warning would change the exit code of `swarmctl cluster doctor`, on which scripts rely.
@@ -182,6 +188,7 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
     remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);
   return valuable
     .filter(({ volume }) => !covered.has(volume) && users.declaring(volume).length > 0)
+    .filter(({ volume }) => !isOfPreview(tx, volume))
     .filter((record) => !isSafeInGroup(tx, record, covered))
     .map((record) => ({
       id: `no-backup:${record.volume}`,

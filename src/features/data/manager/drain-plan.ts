@@ -17,6 +17,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
+import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
@@ -51,10 +52,10 @@ export async function planDrain(
 ): Promise<PlanDrainResponse> {
   const { store, clock } = deps;
   const { nodeId } = request;
-  const poll = async () => store.view((tx) => isSettled(tx, nodeId, claims)) || undefined;
+  const poll = async () => store.view((tx) => isSettled(tx, request, claims)) || undefined;
   await pollUntil(poll, { ...SETTLING, clock, signal });
   const groups: (readonly Source[])[] = [];
-  for (const volumes of store.view((tx) => groupsOn(tx, nodeId))) {
+  for (const volumes of store.view((tx) => groupsOn(tx, request))) {
     const remotes = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
     groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await examine(from) }))));
   }
@@ -64,7 +65,7 @@ export async function planDrain(
   for (const group of largestFirst) await plan.add(group);
   const movedServiceIds = store.view((tx) => {
     const moved = dataRecords(tx).flatMap(({ volume, earlierNodeIds }) => (earlierNodeIds[0] === nodeId ? volume : []));
-    return servicesRestartedWith(tx, moved);
+    return servicesRestartedWith(tx, moved).filter((id) => !isPreviewTask(tx.get('service', id)?.spec?.task));
   });
   return create(PlanDrainResponseSchema, { moves: plan.moves, movedServiceIds });
 }
@@ -185,17 +186,22 @@ class DrainPlan {
 }
 
 /** Whether no node is still connecting, and no move or restore is at work on this node's volumes. */
-function isSettled(tx: ReadTransaction, nodeId: string, claims: VolumeClaims): boolean {
+function isSettled(tx: ReadTransaction, request: PlanDrainRequest, claims: VolumeClaims): boolean {
   const isConnecting = tx.find('node', by.all()).some((node) => nodeTrouble(node) === 'not connected');
   if (isConnecting) return false;
-  return dataRecords(tx)
-    .filter((record) => record.nodeId === nodeId)
-    .every((record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0);
+  return recordsToMove(tx, request).every(
+    (record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0,
+  );
+}
+
+function recordsToMove(tx: ReadTransaction, { nodeId, stayingVolumes }: PlanDrainRequest): readonly DataRecord[] {
+  return dataRecords(tx).filter((record) => record.nodeId === nodeId && !stayingVolumes.includes(record.volume));
 }
 
 /** The node's volumes, in sets that must move together. */
-function groupsOn(tx: ReadTransaction, nodeId: string): readonly (readonly string[])[] {
-  const records = dataRecords(tx).filter((record) => record.nodeId === nodeId);
+function groupsOn(tx: ReadTransaction, request: PlanDrainRequest): readonly (readonly string[])[] {
+  const { nodeId } = request;
+  const records = recordsToMove(tx, request);
   const own = records.map(({ volume }) => volume);
   if (own.length > 0 && nodeTrouble(tx.get('node', nodeId)) === 'down') {
     throw refusal(

@@ -2,6 +2,7 @@ import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type T
 import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { isDrainingSafely } from '../../../specs/labels.js';
 import { objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
 import { dataOfTask, dataRecord, nodesUsing, pinFor } from './data-records.js';
@@ -59,7 +60,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
   if (!isDrainingSafely(node) || isDrainingSafely(old)) return;
   const volumes = tx
     .find('task', by.node(node.id))
-    .filter((task) => isWantedOnNode(task) && mustMove(tx, task))
+    .filter((task) => isWantedOnNode(task) && mayHoldUpDrain(task) && mustMove(tx, task))
     .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 
 import { NAMESPACE_LABEL } from '../../../api/index.js';
 import { readJson } from '../../../base/index.js';
-import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
+import { MEMBER_OF_LABEL, PREVIEW_LABEL } from '../../../specs/labels.js';
 import type { Build, DockerFacts, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
 
@@ -105,6 +105,7 @@ interface InspectedService {
   readonly Spec: {
     readonly Name: string;
     readonly Labels: Readonly<Record<string, string>>;
+    readonly TaskTemplate?: { readonly ContainerSpec?: { readonly Labels?: Readonly<Record<string, string>> } };
     readonly Mode: { readonly Replicated?: { readonly Replicas?: number } };
   };
 }
@@ -130,7 +131,9 @@ export function parseMembers(output: string): readonly MemberSummary[] | undefin
   if (objects === undefined) return undefined;
   const [services, tasks] = objects;
   const running = tasks.filter(({ DesiredState, Status }) => DesiredState === 'running' && Status.State === 'running');
-  return services.flatMap(({ ID, Spec: { Name, Labels, Mode } }) => {
+  return services.flatMap(({ ID, Spec: { Name, Labels, TaskTemplate, Mode } }) => {
+    // A preview has no members: see `memberOf`.
+    if (TaskTemplate?.ContainerSpec?.Labels?.[PREVIEW_LABEL] !== undefined) return [];
     const group = `${Labels[NAMESPACE_LABEL] ?? ''}/${Labels[MEMBER_OF_LABEL]}`;
     const own = running.filter(({ ServiceID }) => ServiceID === ID);
     const length = Mode.Replicated?.Replicas ?? 0;

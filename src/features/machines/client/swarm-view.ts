@@ -80,14 +80,19 @@ export function summaryOf(node: Node): NodeSummary {
 }
 
 /** The members of all replicated groups. */
-export async function listMembers({ control, call }: Connection): Promise<readonly MemberSummary[]> {
+export async function listMembers({
+  control,
+  call,
+}: Pick<Connection, 'control' | 'call'>): Promise<readonly MemberSummary[]> {
   const { services } = await control.listServices({ filters: { labels: { [MEMBER_OF_LABEL]: '' } } }, call);
   if (services.length === 0) return [];
   const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
   const running = tasks.filter((task) => isRunnable(task) && taskState(task) === TaskState.RUNNING);
   return services.flatMap((service) => {
+    const group = memberKeyOf(service);
+    if (group === undefined) return [];
     const own = running.filter(({ serviceId }) => serviceId === service.id);
-    const member = { group: memberKeyOf(service) ?? '', name: nameOf(service) };
+    const member = { group, name: nameOf(service) };
     return Array.from({ length: memberCount(service) }, (_, at) => ({ ...member, nodeId: own[at]?.nodeId }));
   });
 }

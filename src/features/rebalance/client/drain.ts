@@ -8,10 +8,13 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
+import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { DRAIN_LABEL, movedFrom, MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { membersWith, memberWords, missingBeside, type SwarmObjects } from '../../../specs/member-health.js';
 import { memberOf } from '../../../specs/members.js';
+import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
+import { leaderLacks } from '../../leader-abilities.js';
 import { whyTasksWait } from '../model/index.js';
 
 /** Poll interval while a drain is in progress. */
@@ -50,7 +53,10 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
   const { control, call } = connection;
   const { node } = await control.getNode({ nodeId }, call);
   const { tasks } = await control.listTasks({ filters: { nodeIds: [nodeId] } }, call);
-  const live = tasks.filter((task) => taskState(task) <= TaskState.RUNNING);
+  const all = tasks.filter((task) => taskState(task) <= TaskState.RUNNING);
+  // An older leader waits for the tasks of previews too.
+  const isAllAwaited = all.every(mayHoldUpDrain) || (await leaderLacks(connection, SINCE_0_15));
+  const live = isAllAwaited ? all : all.filter(mayHoldUpDrain);
   if (node?.spec?.availability === NodeSpec_Availability.DRAIN) {
     // A node that is down cannot report that its tasks have stopped.
     return live.length === 0 || isDown(node) ? { kind: 'drained' } : { kind: 'stopping', tasks: live.length };

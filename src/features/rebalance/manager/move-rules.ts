@@ -17,14 +17,14 @@ import {
 import { asCopyOf } from '../../../manager/orchestrator/task.js';
 import { keptMountsOf } from '../../../specs/kept-mounts.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL, movedFrom } from '../../../specs/labels.js';
-import { memberOf } from '../../../specs/members.js';
+import { declaredGroupOf } from '../../../specs/members.js';
 import { updateWait } from '../../../specs/waits.js';
 import { isHeld } from '../../automation/model/index.js';
 import { staysWithData, unlabelledPatterns } from '../../data/model/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
 import { REBALANCE_LABEL, MOVE_ORDER_LABEL, whyTasksWait } from '../model/index.js';
 
-/** Maximum number of moves in progress in the whole cluster. */
+/** Maximum number of moves in progress in the whole cluster. Previews have as many of their own. */
 export const MOVES_MAX = 100;
 
 /** How long the new task of a move may stay in one state before it runs. This includes the time to pull its image. */
@@ -47,7 +47,7 @@ export type MoveStep =
 
 /** Whether the new task may run at the same time as the old one. */
 export function isStartFirst(service: Service): boolean {
-  if (keepsAddress(service.spec?.task) || memberOf(service) !== undefined) return false;
+  if (keepsAddress(service.spec?.task) || declaredGroupOf(service) !== undefined) return false;
   switch (service.spec?.annotations?.labels[MOVE_ORDER_LABEL]) {
     case 'start-first':
       return true;

@@ -13,8 +13,9 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../../base/index.js';
-import { DRAIN_LABEL, isDrainingSafely, movedFrom } from '../../../specs/labels.js';
+import { DRAIN_LABEL, isDrainingSafely, isPreviewTask, movedFrom } from '../../../specs/labels.js';
 import { membersWith, missingBeside, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
@@ -150,8 +151,7 @@ export class Moves {
   /** Creates the new task of a move. Returns false when the task cannot be moved, or too many moves are in progress. */
   begin(tx: WriteTransaction, task: Task, service: Service, { reason, budget, now }: MoveOptions): boolean {
     if (immovableReason(service) !== undefined || !this.isMovable(tx, task, service)) return false;
-    if ((this.#backOffUntilMs.get(task.id) ?? 0) > now.monotonicMs || this.#replacements.size >= MOVES_MAX)
-      return false;
+    if ((this.#backOffUntilMs.get(task.id) ?? 0) > now.monotonicMs || this.#isAtLimit(task)) return false;
     if (this.ofService(service.id).length >= moveLimit(service, budget)) return false;
     const replacement = replacementOf(task, service, { id: newId(this.#random), reason, nowMs: now.nowMs });
     tx.create('task', withPortWait(tx, replacement));
@@ -159,6 +159,15 @@ export class Moves {
     this.#add(replacement, now);
     this.#log.debug({ 'task.id': task.id, 'node.id': task.nodeId, reason }, 'a task is being moved');
     return true;
+  }
+
+  /** The moves of previews are counted apart, or those that make no progress could hold up all others. */
+  #isAtLimit({ spec }: Task): boolean {
+    if (this.#replacements.size < MOVES_MAX) return false;
+    const alike = [...this.#replacements.values()].filter(
+      ({ task }) => isPreviewTask(task.spec) === isPreviewTask(spec),
+    );
+    return alike.length >= MOVES_MAX;
   }
 
   #advanceOne(tx: WriteTransaction, replacementId: string, now: Instant): void {
@@ -262,7 +271,7 @@ function giveUpAtMs({ task, sinceMs }: Replacement): number {
 
 /** Whether the drain waits for the task. Replicas are moved, and tasks of jobs may finish; others just stop. */
 function isToLeave(tx: ReadTransaction, task: Task): boolean {
-  if (taskWait(task) !== undefined) return false;
+  if (taskWait(task) !== undefined || !mayHoldUpDrain(task)) return false;
   const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
   return (mode === 'replicated' || mode === 'replicatedJob' || mode === 'globalJob') && isLive(task);
 }

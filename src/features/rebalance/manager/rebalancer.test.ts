@@ -12,6 +12,7 @@ import { keptIn } from '../../../base/kept-in.test-helper.js';
 import { MOVE_LABEL } from '../../../specs/labels.js';
 import { by } from '../../../store/index.js';
 import { REBALANCE_LABEL } from '../model/index.js';
+import { MOVES_MAX } from './move-rules.js';
 import { World } from './world.test-helper.js';
 
 const alive = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
@@ -283,6 +284,22 @@ describe('spreading', () => {
     expect(desired()).toBe(TaskState.RUNNING);
     await world.pass(2_000);
     expect(desired()).toBe(TaskState.REMOVE);
+  });
+
+  it('drains a node while previews have as many moves as are allowed, and none makes progress', async () => {
+    await using world = new World();
+    await world.node('a');
+    const previews = ['p1', 'p2'];
+    for (const id of previews) await world.service(id, { replicas: MOVES_MAX, parallelism: 0, isPreview: true });
+    await world.service('s', { replicas: 1 });
+    await world.node('b');
+    world.prepares = ({ serviceId }) => serviceId === 's';
+    for (const id of previews) world.rebalancer.request(id, { budget: 0 });
+    await world.pass(1_000);
+    expect(world.tasks().filter(({ nodeId }) => nodeId === 'b')).toHaveLength(MOVES_MAX);
+    await world.drain('a');
+    expect(world.where('s')).toEqual(['b']);
+    expect(world.availability('a')).toBe('DRAIN');
   });
 
   it('keeps no data about a removed service', async () => {

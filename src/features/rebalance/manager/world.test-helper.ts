@@ -20,7 +20,8 @@ import { SILENT_LOGGER, type Component } from '../../../base/index.js';
 import { replicatedOrchestrator } from '../../../manager/orchestrator/replicated-orchestrator.js';
 import { Scheduler } from '../../../manager/scheduler/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
-import { DRAIN_LABEL } from '../../../specs/labels.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
+import { DRAIN_LABEL, PREVIEW_LABEL } from '../../../specs/labels.js';
 import { by, deepFreeze, MemoryStore } from '../../../store/index.js';
 import { Rebalancer } from './rebalancer.js';
 
@@ -32,6 +33,7 @@ export interface ServiceInit {
   readonly labels?: Readonly<Record<string, string>>;
   readonly spread?: string;
   readonly memoryBytes?: number;
+  readonly isPreview?: boolean;
 }
 
 /** The real orchestrator, scheduler and rebalancer, with agents that move each task by one step at a time. */
@@ -85,7 +87,11 @@ export class World implements AsyncDisposable {
       id,
       status: { state: NodeStatus_State.READY },
       spec: { annotations: { labels: { ...labels } } },
-      description: { hostname: `host-${id}`, resources: { memoryBytes: BigInt(memoryBytes) } },
+      description: {
+        hostname: `host-${id}`,
+        engine: { labels: abilityLabels([PROTOCOL_LEVEL]) },
+        resources: { memoryBytes: BigInt(memoryBytes) },
+      },
     });
     await this.store.update((tx) => tx.create('node', deepFreeze(node)));
     await this.settle();
@@ -131,7 +137,10 @@ export class World implements AsyncDisposable {
         mode: { case: 'replicated', value: { replicas: BigInt(init.replicas ?? 2) } },
         update: { order, parallelism: BigInt(init.parallelism ?? 1) },
         task: {
-          runtime: { case: 'container', value: { image: 'i' } },
+          runtime: {
+            case: 'container',
+            value: { image: 'i', labels: init.isPreview ? { [PREVIEW_LABEL]: 'true' } : {} },
+          },
           resources: { reservations: { memoryBytes: BigInt(init.memoryBytes ?? 0) } },
           placement: {
             preferences:
