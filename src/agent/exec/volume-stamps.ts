@@ -17,6 +17,7 @@ export interface Stamp {
         readonly atMs?: number | undefined;
         readonly backupMs?: number | undefined;
         readonly isDiscontinued: boolean;
+        readonly mayBeUnchanged?: boolean | undefined;
       }
     | undefined;
 }

@@ -281,7 +281,7 @@ const OLD_COPIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'attic_replaced.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
     'attic_restored.swarmkit-old on m1': 'OWN_WRITES RESTORE',
     'board-web-1.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
-    group_spread: 'OWN_WRITES UNKNOWN',
+    group_spread: 'UNKNOWN UNKNOWN',
   },
 };
 

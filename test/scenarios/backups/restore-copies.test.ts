@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
 import { DataLoss_Fate } from '../../../src/api/index.js';
+import { DAY_MS } from '../../../src/base/index.js';
 import { dataRecord, putDataRecord } from '../../../src/features/data/model/index.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 import { RestoreSwarm } from './restore-swarm.js';
@@ -136,6 +137,30 @@ describe('the source of a move', () => {
     expect((await run('data move shop_pg --to w2 --replace')).losses).toMatchObject([{ fate: SET_ASIDE }]);
     const kept = [...swarm.home.executor.localVolumes.volumes].find(([name]) => name.includes('-old-'));
     expect(kept?.[1].files).toContain('later');
+  });
+});
+
+describe('a copy on which no task has run', () => {
+  it('since a restore has filled it is not called the only one, and goes after seven days', async () => {
+    const { swarm, run, standings } = await begin();
+    await run('service scale shop_db=0 --yes');
+    await run(RESTORE);
+    const { said, losses } = await run(`${RESTORE} --to w3`);
+    expect(losses).toMatchObject([{ fate: LEFT_BEHIND, hostname: 'w2', isUncertain: true }]);
+    expect(said).toContain('after the backup of 2026-01-02 03:00 UTC, if anything');
+    expect(await standings()).toContain('shop_pg w2 UNKNOWN');
+    expect(swarm.home.executor.localVolumes.volumes.get('shop_pg')?.stamp?.departure?.mayBeUnchanged).toBe(true);
+    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2 until .* data restore shop_pg --undo/);
+    swarm.cluster.clock.jump(8 * DAY_MS);
+    expect((await run('data prune --yes')).said).toContain('deleted shop_pg on w2');
+  });
+
+  it('since a move has filled it is not called the only one after an assignment', async () => {
+    const { run, standings } = await begin();
+    await run('service scale shop_db=0 --yes');
+    await run('data move shop_pg --to w3');
+    await run('data assign shop_pg --node w2 --yes');
+    expect(await standings()).toEqual(['shop_pg w3 UNKNOWN']);
   });
 });
 

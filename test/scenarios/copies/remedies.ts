@@ -65,12 +65,13 @@ export async function followDoctor(user: CopiesUser): Promise<void> {
   const { text } = await user.stage.swarmctl(['cluster', 'doctor', '--json']).end();
   const { findings } = JSON.parse(text.slice(0, text.lastIndexOf('\n}') + 2)) as { findings: readonly Finding[] };
   for (const { code, what, action } of findings) user.habits.note?.(`${code}: ${what}; do: ${action}`);
-  const offers = findings.flatMap(({ steps }) =>
+  const offers = findings.flatMap(({ steps, action }) =>
     steps.flatMap((step) => {
       const { command = [] } = step;
       const filled = command.map((word) => word.replace(PLACEHOLDER, () => nodeFor(user)));
       const mayFail = command.includes('NODE') || user.missing !== undefined;
-      return linesOf(remediesOf({ steps: [{ ...step, command: filled }] })).map((line) => ({ line, mayFail }));
+      const lines = linesOf(remediesOf({ steps: [{ ...step, command: filled }] }));
+      return lines.map((line) => ({ line, mayFail: mayFail || lacksNamedBackup(user, action, line) }));
     }),
   );
   if (offers.length === 0) return;
@@ -81,7 +82,16 @@ export async function followDoctor(user: CopiesUser): Promise<void> {
 function offersIn(user: CopiesUser, text: string, mayFail: boolean): readonly Offer[] {
   const named = linesOf(remediesIn(text));
   const filled = linesOf(remediesIn(text.replace(PLACEHOLDER, () => nodeFor(user))));
-  return [...new Set(filled)].map((line) => ({ line, mayFail: mayFail || !named.includes(line) }));
+  return [...new Set(filled)].map((line) => ({
+    line,
+    mayFail: mayFail || !named.includes(line) || lacksNamedBackup(user, text, line),
+  }));
+}
+
+/** The leader cannot see the repository. Where it advises a restore only "if it has a backup", there may be none. */
+function lacksNamedBackup(user: CopiesUser, text: string, line: string): boolean {
+  const isConditional = text.replaceAll(/\s+/g, ' ').includes(`if it has a backup: swarmctl ${line}`);
+  return isConditional && !user.stage.repository.volumes.includes(line.split(' ').at(-1) ?? '');
 }
 
 /** The way back to Compose is an action of its own, and further managers are not this simulator's subject. */

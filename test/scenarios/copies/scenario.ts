@@ -111,7 +111,6 @@ async function heal(user: CopiesUser): Promise<void> {
   user.habits.note?.('# the user corrects');
   await bringNodeBack(user);
   for (let count = 0; !(await user.rest()); count++) {
-    if (count === CURES_MAX && user.isTiedToNode) break;
     assert(count < CURES_MAX, 'the application does not run, although the user has followed every remedy');
     await (user.side === 'stack' && user.replicas.size === 0 ? user.create() : followDoctor(user));
   }

@@ -108,15 +108,6 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     );
   }
 
-  /** A spread service has only one node if it was taken over, or if a job that was made by hand stays with its volume. */
-  get isTiedToNode(): boolean {
-    const services = this.stage.swarm.cluster.view((tx) => tx.find('service', by.all()));
-    const constraints = services.flatMap(({ spec }) => spec?.task?.placement?.constraints ?? []);
-    const isPinned = constraints.some((one) => one.startsWith('node.id=='));
-    const hasJob = this.shape.hasBackups && [...this.replicas.values()].some((count) => count > 1);
-    return this.shape.kind === 'spread' && (isPinned || hasJob);
-  }
-
   /** Whether the wanted containers run, and no others. */
   get isAtRest(): boolean {
     const { running } = this.stage.writers;

@@ -160,6 +160,18 @@ describe('a spread service with one name for its volumes', () => {
     },
   );
 
+  it('runs again after the advice of the doctor, if a backup job leaves a replica no node', async () => {
+    const { swarm, deploy, run, places } = await start();
+    await deploy(spread(1));
+    await run(
+      'service create --name job --image job:1 --replicas 0 --volume shop_kv:/kv --label com.swarmkit.data=stay',
+    );
+    await swarm.run('service scale shop_kv=2 --timeout 1s');
+    await swarm.cluster.step(90_000);
+    expect(places()).toHaveLength(1);
+    expect((await swarm.run('cluster doctor')).text).toMatch(/service scale shop_kv=1[^]*away\s+from\s+job/);
+  });
+
   it('leaves nothing when the stack is removed with its volumes', async () => {
     const { swarm, deploy, run } = await start();
     await deploy(spread(1));
@@ -167,6 +179,51 @@ describe('a spread service with one name for its volumes', () => {
     await run('stack rm shop --volumes --yes');
     expect(NODES.filter((node) => swarm.files(node, 'shop_kv') !== undefined)).toEqual([]);
     expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords.all(tx)])).toEqual([]);
+  });
+});
+
+describe('a takeover', () => {
+  const ADOPT = '--yes --adopt=shop@w2';
+  const underCompose = async (file: ComposeFile) => {
+    const started = await start();
+    const { swarm } = started;
+    await swarm.cluster.wait(swarm.compose('w2').up(printed(file, 'shop', '/srv/shop'), '/srv/shop'));
+    return started;
+  };
+
+  it('of a spread service keeps its replica with the data, and lets it spread later', async () => {
+    const { deploy, run, places } = await underCompose(spread(1));
+    await deploy(spread(1), 'shop', ADOPT);
+    expect(places()).toEqual(['w2']);
+    await run('service scale shop_kv=3');
+    expect(places().sort()).toEqual(NODES);
+    await deploy(spread(1));
+    expect(places()).toEqual(['w2']);
+  });
+
+  it('keeps together the replicas that have shared a volume, while they fit on its node', async () => {
+    const twoPerNode = (replicas: number) => kvFile({ replicas, placement: { max_replicas_per_node: 2 } });
+    const { deploy, places } = await underCompose(twoPerNode(2));
+    await deploy(twoPerNode(2), 'shop', ADOPT);
+    await deploy(twoPerNode(2));
+    expect(places()).toEqual(['w2', 'w2']);
+    await deploy(twoPerNode(3));
+    expect(places()).toEqual(['w2', 'w2', expect.not.stringMatching('w2')]);
+  });
+
+  it('of an outdated copy is refused before Compose stops, until the user assigns it', async () => {
+    const { swarm, line, deploy, run, places } = await underCompose(kvFile());
+    await deploy(kvFile(), 'shop', ADOPT);
+    await run('data move shop_kv --to w3');
+    await run('stack rm shop');
+    await run('data forget shop_kv');
+    await swarm.cluster.wait(swarm.compose('w2').up(printed(kvFile(), 'shop', '/srv/shop'), '/srv/shop'));
+    const { code, text } = await swarm.run(line(kvFile(), 'shop', ADOPT));
+    expect([code, text]).toEqual([1, expect.not.stringContaining('stopping')]);
+    expect(text).toMatch(/shop_kv on w2 is outdated[^]*swarmctl data assign shop_kv --node w2/);
+    await run('data assign shop_kv --node w2 --yes');
+    await deploy(kvFile(), 'shop', ADOPT);
+    expect(places()).toEqual(['w2']);
   });
 });
 

@@ -79,11 +79,12 @@ function stampIn(content: Uint8Array): Stamp {
 }
 
 function departureIn(value: unknown): Stamp['departure'] {
-  const { cause, atMs, backupMs, isDiscontinued } = (value ?? {}) as Record<string, unknown>;
+  const { cause, atMs, backupMs, isDiscontinued, mayBeUnchanged } = (value ?? {}) as Record<string, unknown>;
   if (!isCause(cause)) return undefined;
   return {
     cause,
     isDiscontinued: isDiscontinued === true,
+    ...(mayBeUnchanged === true && { mayBeUnchanged }),
     ...(typeof atMs === 'number' && { atMs }),
     ...(typeof backupMs === 'number' && { backupMs }),
   };

@@ -8,6 +8,8 @@ import {
   RestoredVolumeSchema,
   RestoreMode,
 } from '../../../api/index.js';
+import { SimClock } from '../../../sim/index.js';
+import { MemoryStore } from '../../../store/index.js';
 import { lossesOfRestore } from './restore-losses.js';
 
 it.each([
@@ -17,5 +19,7 @@ it.each([
   const place = { volume: 'uploads', homeId: 'n1', nodeId: 'n1', incoming: 'uploads.swarmkit-restore-1' };
   const directory = { volume: 'uploads', kind: DataCopy_Kind.DIRECTORY, name: '/srv/uploads', hostname: 'm1' };
   const copies = [create(DataCopySchema, { ...directory, isOutdated })];
-  expect(lossesOfRestore(RestoreMode.REPLACE, [create(RestoredVolumeSchema, { place })], copies)).toMatchObject(losses);
+  const volumes = [create(RestoredVolumeSchema, { place })];
+  const store = new MemoryStore({}, { clock: new SimClock() });
+  expect(store.view((tx) => lossesOfRestore(tx, RestoreMode.REPLACE, volumes, copies))).toMatchObject(losses);
 });

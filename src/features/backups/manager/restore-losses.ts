@@ -8,7 +8,8 @@ import {
   type RestoredVolume,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
-import { contentOfCause, departure, lossesOfDirectories, lossOf } from '../../data/model/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { contentOfCause, departure, lossesOfDirectories, lossOf, withLastUse } from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
 /** When the snapshot that the volume gets was taken. Undefined if it gets none. */
@@ -29,6 +30,7 @@ export function withStateOfHome(restored: RestoredVolume, copies: readonly DataC
 
 /** What a restore or its undoing takes away from the tasks, and what else it sets aside on the volumes' new nodes. */
 export function lossesOfRestore(
+  tx: ReadTransaction,
   mode: RestoreMode,
   volumes: readonly RestoredVolume[],
   copies: readonly DataCopy[],
@@ -40,7 +42,7 @@ export function lossesOfRestore(
         (copy) => incoming !== '' && copy.name === volume && copy.nodeId === nodeId && copy.departure !== undefined,
       );
       return [
-        ...currentCopies(volume, copies).map((copy) => lossOfCurrent(mode, restored, copy, volumes)),
+        ...currentCopies(volume, copies).map((copy) => lossOfCurrent(tx, mode, restored, copy, volumes)),
         ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`)),
       ];
     })
@@ -52,14 +54,21 @@ export function lossesOfRestore(
   ];
 }
 
-function lossOfCurrent(mode: RestoreMode, restored: RestoredVolume, copy: DataCopy, all: readonly RestoredVolume[]) {
+function lossOfCurrent(
+  tx: ReadTransaction,
+  mode: RestoreMode,
+  restored: RestoredVolume,
+  copy: DataCopy,
+  all: readonly RestoredVolume[],
+) {
   const { nodeId, incoming, aside, isHomeRejoined } = placeOf(restored);
   const isInPlace = copy.nodeId === nodeId;
   if (isInPlace && incoming === '') return undefined;
   const backupMs = backupMsOf(restored);
   const isUndo = mode === RestoreMode.UNDO;
-  const why = departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs);
-  const told = isUndo || backupMs !== undefined ? { ...copy, content: contentOfCause(why) } : copy;
+  const why = withLastUse(tx, copy.volume, departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs));
+  const standing = why.mayBeUnchanged ? CopyStanding.UNKNOWN : copy.standing;
+  const told = isUndo || backupMs !== undefined ? { ...copy, standing, content: contentOfCause(why) } : copy;
   // One command for all volumes, because each undo of a volume would undo the last one for its companions.
   const names = all.filter(keepsEarlierFiles).map((one) => placeOf(one).volume);
   const advice = {

@@ -108,10 +108,10 @@ export class RestorePlanner {
     });
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
-    const losses = [
-      ...lossesOfRestore(request.mode, restore.volumes, copies),
-      ...deps.store.view((tx) => lossesOfFellows(tx, switched)),
-    ];
+    const losses = deps.store.view((tx) => [
+      ...lossesOfRestore(tx, request.mode, restore.volumes, copies),
+      ...lossesOfFellows(tx, switched),
+    ]);
     return { restore: { ...restore, settings }, notes: this.#plan.notes, losses };
   }
 

@@ -10,6 +10,7 @@ import type { WithFolders } from '../model/folders.js';
 import { noteFormerVolumes } from '../model/former-names.js';
 import {
   checkExpected,
+  checkNotOutdated,
   conflictingProjects,
   VolumeHolders,
   volumesToClaim,
@@ -80,6 +81,10 @@ export async function findData(
   );
   const usualName = mayHaveRun && deployTarget.adopted === undefined ? await compose.usualName() : project.name;
   const { claims, spreadClaims } = volumesToClaim(project, deployTarget, { holders, usualName, isAdmin }, remarks);
+  if (deployTarget.takeoverContainers !== undefined && claims.size > 0) {
+    const { copies = [] } = (await listCopies(connection, { volumes: [...claims.keys()] })) ?? {};
+    checkNotOutdated(claims, copies, deployTarget, remarks);
+  }
   const isBound = (name: string): boolean =>
     bound.some(({ volume }) => volume === name) || holders.of(name).some((id) => holders.on(id, name)?.device);
   noteFormerVolumes(project, deployTarget, isBound, remarks);

@@ -1,6 +1,8 @@
 import type { AdoptedProject } from '../../../api/index.js';
+import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { cleanPath } from '../../data/model/index.js';
 import { projectPath } from '../../folders/model/folder-names.js';
+import { managersHave } from './defaults.js';
 import { bindsOf, type ProjectPaths } from './folder-roots.js';
 import { HERE } from './folder-settings.js';
 import { isWithin, localVolumesOf, volumeKeyFor } from './mounts.js';
@@ -19,6 +21,7 @@ import {
 import {
   isGlobal,
   mapValues,
+  replicasOf,
   type Declared,
   type Mount,
   type NamedService,
@@ -26,6 +29,7 @@ import {
   type Project,
   type ProjectService,
 } from './project.js';
+import { hasOnlyRecordedVolumes } from './recorded-volumes.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -178,7 +182,7 @@ function onProjectNode(member: NamedService, adopted: AdoptedProject, deployTarg
   const fixed = { ...member, service: { volumes: (service.volumes ?? []).filter((mount) => !movesWithTask(mount)) } };
   const hasPath = nodePathOf(fixed) !== undefined;
   const mayLeaveFiles = isSpread(member)
-    ? hasPath || localVolumesOf(member).length > 0
+    ? hasPath || needsPinForVolumes(member, deployTarget)
     : hasPath && isConstrained(member);
   if (!mayLeaveFiles || !adopted.services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
   // Once the project's node has left the swarm, the volumes may be anywhere, and a new pin could exclude their node.
@@ -187,4 +191,18 @@ function onProjectNode(member: NamedService, adopted: AdoptedProject, deployTarg
   if (nodeId === undefined) return service;
   const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${nodeId}`];
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
+}
+
+/**
+ * Whether only a pin keeps a spread service with its volumes. Their records do that for a single replica. Several have
+ * shared each volume under Compose, and go on doing so until the file asks for more than fit on one node.
+ */
+function needsPinForVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
+  const volumes = localVolumesOf(member);
+  if (volumes.length === 0) return false;
+  if (!managersHave(SINCE_0_15, deployTarget) || !hasOnlyRecordedVolumes(member, deployTarget)) return true;
+  const replicas = replicasOf(member.service);
+  if (deployTarget.takeoverContainers !== undefined) return replicas > 1;
+  const limit = member.service.deploy?.placement?.max_replicas_per_node || Infinity;
+  return deployedPinOf(member, deployTarget) !== undefined && replicas <= limit;
 }

@@ -2,6 +2,7 @@ import {
   nodeMatches,
   parseConstraints,
   unlessWrong,
+  type DataCopy,
   type EngineVolume,
   type NodeInventory,
 } from '../../../api/index.js';
@@ -224,6 +225,23 @@ function checkRecords({ volumes = {} }: Project, deployTarget: DeployTarget, rem
     );
     const cause = `the swarm has last used ${name} on ${deployTarget.hostnames.get(nodeId) ?? 'a node that has left'}`;
     remarks.refuse(`volumes.${key}`, `${cause}: if Compose has the current data, run ${assign}`);
+  }
+}
+
+/** Refuses a takeover of a copy whose data have moved away. No task would start on it, with Compose stopped already. */
+export function checkNotOutdated(
+  claims: Claims['claims'],
+  copies: readonly DataCopy[],
+  { records }: DeployTarget,
+  remarks: Remarks,
+): void {
+  for (const { name, nodeId, hostname, isOutdated } of copies) {
+    // `checkRecords` refuses a volume that is recorded on another node.
+    const isElsewhere = records.some((record) => record.volume === name && record.nodeId !== nodeId);
+    if (!isOutdated || claims.get(name) !== nodeId || isElsewhere) continue;
+    const assign = commandLine(argv`swarmctl data assign ${name} --node ${hostname}`);
+    const cause = `${name} on ${hostname} is outdated, because the swarm has continued with another copy`;
+    remarks.refuse('--adopt', `${cause}: if Compose has the current data, run ${assign}`);
   }
 }
 

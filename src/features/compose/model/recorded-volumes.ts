@@ -35,6 +35,13 @@ export function recordedVolumesOf(project: Project, deployTarget: DeployTarget):
   });
 }
 
+/** Whether the swarm remembers the node of each volume that keeps the service on a node. */
+export function hasOnlyRecordedVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
+  return pinningVolumesOf(member, deployTarget).every(
+    (volume) => patternOf(volume.name, member) !== undefined && isRecorded(volume, member, deployTarget),
+  );
+}
+
 /** The pattern of a volume's name. Undefined if the name depends on the node, the task or the service's id. */
 export function patternOf(source: string, { name, service, project }: NamedService): string | undefined {
   const annotations = { name: `${project.name}_${name}`, labels: service.deploy?.labels ?? {} };

@@ -29,6 +29,7 @@ import {
   wasRemoved,
   withCopyLeft,
   withCurrentDeparted,
+  withLastUse,
   withOtherFiles,
   type KnownCopy,
 } from '../model/index.js';
@@ -107,7 +108,7 @@ interface Assignment {
 
 /** Returns the record with the new node, and with the copies that are left behind. */
 function assigned(tx: ReadTransaction, { volume, nodeId, sight }: Assignment, nowMs: number): DataRecord {
-  const why = departure(CopyCause.ASSIGN, nowMs);
+  const why = withLastUse(tx, volume, departure(CopyCause.ASSIGN, nowMs));
   const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
   let record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
   // A node that has joined again has a new id, and still has the same copy.

@@ -81,7 +81,7 @@ function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolea
 function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowMs: number): OldCopy {
   const { name, nodeId, hostname, content, stack, sizeBytes, standing, departure } = copy;
   const doubt = lastCopyDoubt(tx, copy, facts) ?? ownerDoubt(tx, copy);
-  const command = standing === CopyStanding.OWN_WRITES ? returnCommand(tx, copy) : undefined;
+  const command = wasLeftWithItsWrites(copy) ? returnCommand(tx, copy) : undefined;
   const advice = command && { text: 'to return to it', command: commandLine(command) };
   const loss = lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted', advice);
   const sparedUntilMs = doubt === undefined && loss !== undefined ? sparedUntil(copy) : undefined;
@@ -103,13 +103,19 @@ function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowM
   });
 }
 
+/** Whether nothing has taken the copy's files along when tasks have left it, as a move would have. */
+function wasLeftWithItsWrites({ standing, departure, isOutdated }: KnownCopy): boolean {
+  if (standing !== CopyStanding.UNKNOWN) return standing === CopyStanding.OWN_WRITES;
+  return departure?.mayBeUnchanged === true || (departure?.cause === CopyCause.UNKNOWN && !isOutdated);
+}
+
 /**
  * Undefined for a copy that is spared for ever, because it is unknown when it got its last writes. A copy on a node
  * that was down counts from when that node was told, because nobody could have fetched its files before.
  */
-function sparedUntil({ kind, standing, departure, instance }: KnownCopy): number | undefined {
-  if (departure?.at === undefined || (kind !== DataCopy_Kind.ASIDE && standing === CopyStanding.UNKNOWN))
-    return undefined;
+function sparedUntil(copy: KnownCopy): number | undefined {
+  const { kind, departure, instance } = copy;
+  if (departure?.at === undefined || (kind !== DataCopy_Kind.ASIDE && !wasLeftWithItsWrites(copy))) return undefined;
   return Math.max(msFromTimestamp(departure.at), msFromTimestamp(instance?.outdatedAt ?? departure.at)) + SPARED_MS;
 }
 

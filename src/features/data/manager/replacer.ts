@@ -31,6 +31,7 @@ import {
   wasRemoved,
   withCurrentDeparted,
   withFormerAt,
+  withLastUse,
   withOtherFiles,
   withUses,
   type KnownCopy,
@@ -288,7 +289,11 @@ function withFormerCopies(
   nowMs: number,
 ): DataRecord {
   const { volume, nodeId, incoming, aside, origin, backupMs } = arrival;
-  const why = departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs);
+  const why = withLastUse(
+    tx,
+    volume,
+    departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs),
+  );
   const asidePlace = { nodeId, name: aside, hostname: nodeName(tx, nodeId) };
   const arriving = { nodeId, name: incoming || volume };
   if (leavesHome(arrival)) {

@@ -86,22 +86,28 @@ export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: LastBackup
 }
 
 /**
- * For a replica of a spread service whose volume a user has assigned to a node. All replicas must then run there, but
- * the service's limit of replicas per node may not allow that.
+ * For a replica of a spread service whose volume a user has assigned to a node, or with which another service stays,
+ * such as a backup job. All replicas must then run there, but the service's limit of replicas per node may forbid that.
  */
 function fullNodeRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
   const service = tx.get('service', task.serviceId);
   const limit = Number(task.spec?.placement?.maxReplicas ?? 0n);
-  const record = dataOfTask(tx, task).find(({ volume }) => needsCopyOnEachNode(tx, volume));
-  if (service === undefined || record === undefined || limit === 0 || task.nodeId !== '') return undefined;
+  if (service === undefined || limit === 0 || task.nodeId !== '') return undefined;
   const replicas = tx.find('task', by.service(service.id)).filter((one) => isOnNode(one) && isRunnable(one));
-  if (replicas.filter(({ nodeId }) => nodeId === record.nodeId).length < limit) return undefined;
+  const inUse = replicas.flatMap((one) => dataOfTask(tx, one).filter(({ nodeId }) => nodeId === one.nodeId));
+  const record = dataOfTask(tx, task).find(
+    ({ volume }) => inUse.filter((one) => one.volume === volume).length >= limit,
+  );
+  if (record === undefined) return undefined;
+  const others = servicesOf(tx, [record.volume]).flatMap((one) => (one.id === service.id ? [] : nameOf(one)));
+  const spreading = 'to run the others on other nodes, whose copies may be older or EMPTY';
   const home = homeName(record, tx.get('node', record.nodeId));
   return remedy(
     `to run only the replicas that fit on ${home}:`,
     argv`swarmctl service scale ${`${nameOf(service)}=${limit}`}`,
-    'to run the others on other nodes, whose copies may be older or EMPTY:',
-    argv`swarmctl data forget ${record.volume}`,
+    needsCopyOnEachNode(tx, record.volume)
+      ? remedy(`${spreading}:`, argv`swarmctl data forget ${record.volume}`)
+      : others.length > 0 && `${spreading}, first take ${record.volume} away from ${others.sort().join(', ')}`,
   );
 }
 

@@ -108,8 +108,8 @@ function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'co
   if (cause === CopyCause.MOVE) return judgeMoved(copy, family);
   if (cause === CopyCause.UNKNOWN && isOutdated)
     return unknown(`earlier files, perhaps with writes that the volume on ${homeOf(copy, family)} lacks`);
-  const standing = instance === undefined ? CopyStanding.UNKNOWN : CopyStanding.OWN_WRITES;
-  return { standing, content: contentOfCause(departure) };
+  const isProved = instance !== undefined && cause !== CopyCause.UNKNOWN && !departure.mayBeUnchanged;
+  return { standing: isProved ? CopyStanding.OWN_WRITES : CopyStanding.UNKNOWN, content: contentOfCause(departure) };
 }
 
 /** The source of a move is contained for as long as it is unchanged, and a copy that descends from it exists. */

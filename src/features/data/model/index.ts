@@ -11,6 +11,7 @@ export * from './foreseen-servers.js';
 export * from './former-copies.js';
 export * from './kept-volumes.js';
 export * from './labels.js';
+export * from './last-use.js';
 export * from './local-volumes.js';
 export * from './old-copies.js';
 export * from './programs.js';

@@ -24,12 +24,14 @@ interface StampedDeparture {
   readonly atMs?: number | undefined;
   readonly backupMs?: number | undefined;
   readonly isDiscontinued: boolean;
+  readonly mayBeUnchanged?: boolean | undefined;
 }
 
-export function stampedDeparture({ cause, at, backupAt, isDiscontinued }: Departure): StampedDeparture {
+export function stampedDeparture({ cause, at, backupAt, isDiscontinued, mayBeUnchanged }: Departure): StampedDeparture {
   return {
     cause,
     isDiscontinued,
+    ...(mayBeUnchanged && { mayBeUnchanged }),
     ...(at && { atMs: msFromTimestamp(at) }),
     ...(backupAt && { backupMs: msFromTimestamp(backupAt) }),
   };
@@ -57,6 +59,10 @@ export function stampFields(
     stampId: id,
     movedTo,
     ...(outdatedMs !== undefined && { outdatedAt: timestampFromMs(outdatedMs) }),
-    ...(why && { departure: { ...departure(why.cause, why.atMs, why.backupMs), isDiscontinued: why.isDiscontinued } }),
+    ...(why && { departure: departureIn(why) }),
   };
+}
+
+function departureIn({ cause, atMs, backupMs, isDiscontinued, mayBeUnchanged = false }: StampedDeparture): Departure {
+  return { ...departure(cause, atMs, backupMs), isDiscontinued, mayBeUnchanged };
 }

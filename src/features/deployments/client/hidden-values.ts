@@ -19,6 +19,8 @@ export class HiddenValues {
   readonly #seenTexts = new Set<string>();
   /** The values of the variables that the swarm stores for the stack. They are read once. */
   #stored: readonly string[] | undefined;
+  /** The mask for the services that were read so far. A command that waits asks for it several times a second. */
+  #mask: Mask | undefined;
 
   /** @param stack the stack's name, or undefined for a service that is in no stack. */
   constructor(private readonly stack: string | undefined) {}
@@ -29,11 +31,20 @@ export class HiddenValues {
    */
   async #maskOf(connection: Connection, services: readonly Service[]): Promise<Mask> {
     if (connection.showsValues) return (text) => text;
-    for (const service of services) this.#services.set(`${service.id} ${service.specVersion?.index}`, service);
-    const all = [...this.#services.values()];
     this.#stored ??= await this.#readStored(connection);
+    for (const service of services) {
+      const key = `${service.id} ${service.specVersion?.index}`;
+      const known = this.#services.get(key);
+      if (known === undefined || known.meta?.version?.index !== service.meta?.version?.index) this.#mask = undefined;
+      this.#services.set(key, service);
+    }
+    return (this.#mask ??= this.#newMask(this.#stored));
+  }
+
+  #newMask(stored: readonly string[]): Mask {
+    const all = [...this.#services.values()];
     const taskSpecs = all.flatMap(({ spec, previousSpec }) => [spec?.task ?? [], previousSpec?.task ?? []].flat());
-    return valueMask(all, taskSpecs, { values: this.#stored, names: all.map(nameOf) });
+    return valueMask(all, taskSpecs, { values: stored, names: all.map(nameOf) });
   }
 
   /** Masks the texts that say why the tasks of a service do not run. */

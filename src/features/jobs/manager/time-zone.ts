@@ -1,23 +1,32 @@
 import { DAY_MS, MINUTE_MS } from '../../../base/index.js';
 
+/** The most formats that are kept. One zone has many spellings, because case does not matter. */
+const FORMATS_MAX = 64;
+
+/** By the name of the zone. Making one takes far longer than using it. */
+const formats = new Map<string, Intl.DateTimeFormat>();
+
 /** The local time in a time zone. */
 export class TimeZone {
   readonly #format: Intl.DateTimeFormat;
 
   /** @throws RangeError if the zone is unknown. */
   constructor(readonly name: string) {
-    this.#format = new Intl.DateTimeFormat('en-US', {
-      timeZone: name,
-      calendar: 'gregory',
-      numberingSystem: 'latn',
-      hourCycle: 'h23',
-      year: 'numeric',
-      month: 'numeric',
-      day: 'numeric',
-      hour: 'numeric',
-      minute: 'numeric',
-      second: 'numeric',
-    });
+    this.#format =
+      formats.get(name) ??
+      new Intl.DateTimeFormat('en-US', {
+        timeZone: name,
+        calendar: 'gregory',
+        numberingSystem: 'latn',
+        hourCycle: 'h23',
+        year: 'numeric',
+        month: 'numeric',
+        day: 'numeric',
+        hour: 'numeric',
+        minute: 'numeric',
+        second: 'numeric',
+      });
+    if (formats.size < FORMATS_MAX) formats.set(name, this.#format);
   }
 
   /** The zone's offset from UTC at this moment, in milliseconds. */
