@@ -122,16 +122,16 @@ const FIREWALLS = {
   otherwise: 'the tests with ufw and firewalld will be skipped',
 };
 
-/** Stands in for the image debian:13. It has the packages that examples/shop-ha installs, since tests have no network. */
-const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-13-patroni.tar';
+/** Stands in for Debian's image. It has the packages that examples/shop-ha installs, since tests have no network. */
+const PATRONI_BASE = '/var/cache/swarmkit-ts/debian-trixie-patroni.tar';
 const MAKE_PATRONI_BASE = `
 settings="$(apt-config dump Acquire::Check-Valid-Until Acquire::Check-Date | tr '\\n' ' ')"
 # The test copies the image many times, so it lacks what is large and unused, such as PostgreSQL's JIT compiler.
-unused='usr/share/doc usr/share/locale usr/share/i18n usr/share/man usr/bin/etcdutl var/lib/postgresql/17'
+unused='usr/share/doc usr/share/locale usr/share/man usr/bin/etcdutl var/lib/postgresql/17'
 unused="$unused usr/lib/*/libLLVM* usr/lib/*/libz3* usr/lib/postgresql/17/lib/llvmjit*"
 mmdebstrap --quiet --mode=root --variant=apt --format=tar --aptopt="$settings" \\
   --keyring=/usr/share/keyrings/debian-archive-keyring.gpg \\
-  --include=patroni,python3-etcd,postgresql-17,etcd-server,etcd-client,busybox,ca-certificates,curl \\
+  --include=patroni,python3-etcd,postgresql-17,locales,etcd-server,etcd-client,busybox,ca-certificates,curl \\
   --customize-hook='cd "$1" && rm -rf etc/apt/sources.list '"$unused" \\
   trixie "$0.new" "$(apt-get indextargets --format '$(REPO_URI)' | grep -v security | head -n 1)"
 mv "$0.new" "$0"`;

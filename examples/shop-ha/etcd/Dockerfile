@@ -1,5 +1,8 @@
-FROM debian:13
+# A new base image replaces all members, and debian:13 gets one every few weeks. So this tag has a date.
+FROM debian:trixie-20260803
+# Each deployment with --no-cache gets the security updates since that date.
 RUN apt-get update \
+ && apt-get upgrade --yes \
  && apt-get install --yes --no-install-recommends etcd-server etcd-client curl \
  && rm -rf /var/lib/apt/lists/*
 # With a fixed user id, every later build can read the volumes.

@@ -21,7 +21,8 @@ postgresql:
 # Only the very first start reads this. Later, change the settings under dcs with
 # `patronictl edit-config --set KEY=VALUE --force`.
 bootstrap:
-  initdb: [data-checksums, encoding: UTF8, locale: C.UTF-8]
+  # The locale decides how text is sorted. This one is that of the image postgres:17.
+  initdb: [data-checksums, encoding: UTF8, locale: en_US.utf8]
   dcs:
     # A commit is acknowledged only when a standby has it too. Without a standby, commits wait.
     synchronous_mode: quorum

@@ -2,25 +2,36 @@
 // can choose any of them.
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 
-import { DockerCli } from '../../support/engines/docker-cli.js';
 import { RECOVERY, type Customer } from '../../support/high-availability/customer.js';
-import { commandsOf, Shop } from '../../support/high-availability/shop.js';
+import { commandsOf, MOVING_BASE, Shop } from '../../support/high-availability/shop.js';
 import { useSteps } from '../../support/lab/journey.js';
-import { importPostgres } from '../../support/images/postgres-image.js';
 import { eventually } from '../../support/networks/probes.js';
-import { CLIS, requires } from '../../support/runner/requirements.js';
+import { requires } from '../../support/runner/requirements.js';
 import { useServers } from '../../support/installation/servers.js';
 import type { SystemdMachine } from '../../support/installation/systemd-machine.js';
 
 const STEP_TIMEOUT_MS = 1_200_000;
 const UPLOAD = '/cgi-bin/uploads/logo.txt';
 
+/** Far above the 1 MiB by which Patroni's default lets a standby lag, even if its last report is two seconds old. */
+const LAG_BYTES = 32 * 1024 * 1024;
+/** A gigabyte, which takes minutes to reach two standbys at 100 Mbit/s. */
+const BULK_WRITE = "CREATE TABLE bulk AS SELECT repeat('x', 1000) FROM generate_series(1, 1000000)";
+const SORT_ORDERS = "SELECT item FROM orders WHERE item IN ('Zebra', 'apple', 'banana', 'éclair') ORDER BY item";
+
+/** Like the image postgres:17, it takes the locale of its database from LANG. */
 const OLD_DATABASE = `services:
   db:
-    image: postgres:17
-    environment: { POSTGRES_PASSWORD: old }
-    volumes: [pg:/var/lib/postgresql/data]
-    healthcheck: { test: pg_isready --host 127.0.0.1 }
+    image: ${MOVING_BASE}
+    environment: { LANG: en_US.utf8, PGDATA: /data, PATH: /usr/lib/postgresql/17/bin:/usr/bin }
+    command:
+      - sh
+      - -ec
+      - localedef --inputfile en_US --charmap UTF-8 en_US.utf8;
+        install -d -o postgres /data /run/postgresql;
+        exec setpriv --reuid postgres sh -ec 'initdb --no-sync; exec postgres'
+    volumes: [pg:/data]
+    healthcheck: { test: pg_isready --host 127.0.0.1 --username postgres, interval: 5s, retries: 60 }
 volumes:
   pg:
 `;
@@ -35,7 +46,6 @@ requires({
   newestEngine: true,
   https: true,
   restic: true,
-  postgres: true,
   patroni: true,
 })('examples/shop-ha on three servers', () => {
   const servers = useServers(3);
@@ -61,7 +71,7 @@ requires({
 
     const orders = customer.acknowledged;
     acknowledged.push(...orders.map(({ item }) => item));
-    const figure = `${event}: ${orders.length} orders, longest pause ${customer.pauseSeconds.toFixed(1)} s\n`;
+    const figure = `${event}: ${orders.length} orders, ${customer.pauseWords}\n`;
     figures.push(figure);
     process.stderr.write(figure);
     for (const node of shop.nodes) await expectAllOrders(node);
@@ -109,21 +119,39 @@ requires({
     expect(problems.filter(({ subject }) => subject.startsWith('shop'))).toEqual([]);
   });
 
-  step('takes in an existing database', async () => {
-    const { lab } = servers;
-    const engines = shop.nodes.map(
-      (node) => new DockerCli(CLIS[0] ?? '', node.path('/run/docker.sock'), lab.makeDirectory()),
-    );
-    await importPostgres('postgres:17', lab.makeDirectory(), engines);
+  step('takes in an existing database, which sorts its text as before', async () => {
+    const inOld = 'swarmctl stack exec shop db psql --username postgres --no-align --tuples-only';
+    const items = ['tea', 'Zebra', 'éclair', 'apple', 'banana'];
     await shop.run(`cat >compose.override.yaml <<'END'\n${OLD_DATABASE}END
       swarmctl stack deploy --yes shop
-      swarmctl stack exec shop db psql --username postgres --file - <app/migrations/1-orders.sql
-      swarmctl stack exec shop db psql --username postgres --command "INSERT INTO orders (item) VALUES ('tea'), ('old')"
+      ${inOld} --file - <app/migrations/1-orders.sql
+      ${inOld} --command "INSERT INTO orders (item) VALUES ${items.map((item) => `('${item}')`).join()}"
       rm compose.override.yaml`);
+    const sorted = await shop.run(`${inOld} --command "${SORT_ORDERS}"`);
+    expect(sorted).toBe('apple\nbanana\néclair\nZebra');
 
     await shop.follow(commandsOf('Move an existing database in'));
-    expect(await shop.curl(shop.node(2), '/', '--data new')).toBe('shop 1\ntea\nold\nnew');
-    acknowledged.push('old', 'new');
+    expect(await shop.curl(shop.node(2), '/', '--data new')).toBe(['shop 1', ...items, 'new'].join('\n'));
+    for (const node of shop.nodes) expect(await shop.inDatabase(node, `psql -Atc "${SORT_ORDERS}"`)).toBe(sorted);
+    acknowledged.push(...items, 'new');
+  });
+
+  step('replaces no member for a change to the shop, although Debian has published a new image', async () => {
+    await shop.isWhole();
+    const members = await shop.memberContainers();
+    const publish = `docker run --name next ${MOVING_BASE} touch /published
+      docker commit next ${MOVING_BASE}; docker rm next`;
+    for (const node of shop.nodes) await node.ok(publish);
+    await shop.run('echo first >app/www/news; swarmctl stack deploy --yes shop');
+    await shop.run('swarmctl stack exec shop web test -e /published');
+    expect(await shop.curl(shop.node(1), '/news')).toBe('first');
+    expect(await shop.memberContainers()).toEqual(members);
+
+    await shop.run("echo second >app/www/news; sed -i.old '1i # changed' patroni/patroni.yml");
+    await shop.follow(commandsOf('While a node is down'));
+    await shop.run('mv patroni/patroni.yml.old patroni/patroni.yml');
+    expect(await shop.curl(shop.node(1), '/news')).toBe('second');
+    expect(await shop.memberContainers()).toEqual(members);
   });
 
   step('survives a power cut of the leader with the primary, and gets a new version meanwhile', async () => {
@@ -142,6 +170,24 @@ requires({
       expect(await shop.memberContainers(others)).toEqual(members);
       await survives(customer, lost);
 
+      await servers.boot(lost);
+    });
+  });
+
+  step('survives a power cut of the primary during a bulk write, on links of 100 Mbit/s', async () => {
+    const lost = await shop.leader();
+    const [standby = lost] = shop.without(lost);
+    await shop.movePrimaryTo(lost);
+    await using _limit = await shop.limitLinks('100mbit');
+    await whileOrdering('power cut of the primary during a bulk write', async (customer) => {
+      await shop.inDatabase(lost, `psql --command "${BULK_WRITE}" >/dev/null 2>&1 &`);
+      await eventually(async () => {
+        const members = await shop.members(standby);
+        expect(members.filter(({ lag }) => Number(lag) > LAG_BYTES)).toHaveLength(2);
+      }, RECOVERY);
+      customer.noteFault();
+      await lost.cutPower();
+      await survives(customer, lost);
       await servers.boot(lost);
     });
   });
@@ -178,8 +224,14 @@ requires({
   });
 
   step('keeps taking orders during an update of the database', async () => {
-    await whileOrdering('update of the database', () => shop.follow(commandsOf('Update the database')));
+    const commands = commandsOf('Update the database');
+    await whileOrdering('update of the database', () => shop.follow(commands.slice(0, -1)));
     for (const node of shop.nodes) expect(await shop.inDatabase(node, "psql -Atc 'SHOW shared_buffers'")).toBe('256MB');
+
+    const containers = async () => (await shop.memberContainers()).flatMap((ids) => ids.split(' '));
+    const earlier = await containers();
+    await whileOrdering('security updates of all images', () => shop.follow(commands.slice(-1)));
+    expect((await containers()).filter((id) => earlier.includes(id))).toEqual([]);
   });
 
   step("keeps taking orders during a drain of the primary's node, and an upgrade of every swarmd", async () => {

@@ -18,6 +18,7 @@ interface Order {
 /** Places orders from the laptop, through the proxy of each of these servers. */
 export class Customer implements AsyncDisposable {
   readonly #program: Program;
+  #faultMs: number | undefined;
 
   /** @param name begins each item. */
   constructor({ laptop }: Servers, certificate: string, name: string, nodes: readonly SystemdMachine[]) {
@@ -35,10 +36,20 @@ export class Customer implements AsyncDisposable {
     }));
   }
 
-  /** The longest time between two acknowledgements. */
-  get pauseSeconds(): number {
+  /** Notes that a fault happens now. The orders may have paused before it. */
+  noteFault(): void {
+    this.#faultMs = Date.now();
+  }
+
+  /** The longest time between two acknowledgements, and the longest that remains of such a time after the fault. */
+  get pauseWords(): string {
     const times = this.acknowledged.map(({ acknowledgedMs }) => acknowledgedMs);
-    return Math.max(...times.map((time, at) => time - (times[at - 1] ?? time))) / 1_000;
+    const longest = (some: readonly number[]): string =>
+      (Math.max(...some.map((time, at) => time - (some[at - 1] ?? time))) / 1_000).toFixed(1);
+    const faultMs = this.#faultMs;
+    const whole = `longest pause ${longest(times)} s`;
+    if (faultMs === undefined) return whole;
+    return `${whole}, and ${longest([faultMs, ...times.filter((time) => time > faultMs)])} s after the fault`;
   }
 
   /** Waits until each of these servers has acknowledged three more orders. Fewer could have been on their way. */

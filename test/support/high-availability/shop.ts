@@ -6,6 +6,7 @@ import type { Finding } from '../../../src/api/index.js';
 import { DEFAULT_SETTINGS } from '../../../src/features/proxy/model/index.js';
 import { DockerCli } from '../engines/docker-cli.js';
 import { ROOT } from '../installation/package.js';
+import { waitFor } from '../lab/wait.js';
 import { eventually } from '../networks/probes.js';
 import { makeTraefik } from '../proxy/proxy-lab.js';
 import { CLIS, MINIO, NEWEST_PLUGINS, PATRONI_BASE } from '../runner/requirements.js';
@@ -14,12 +15,18 @@ import type { Servers } from '../installation/servers.js';
 import type { SystemdMachine } from '../installation/systemd-machine.js';
 import { Customer, RECOVERY } from './customer.js';
 
+export const PREVIEW = 'shop-pr-1';
+
 const PROJECT = '/root/shop-ha';
 const CERTIFICATE = '/root/shop.pem';
 /** The laptop runs the storage. */
 const STORAGE = '198.51.100.9:9000';
 const STORAGE_USER = 'shop';
 const STORAGE_SECRET = 'the-secret-key';
+
+const LIST_DATABASE = "docker ps --quiet --filter 'name=^shop_db[123][.]'";
+/** Succeeds in the primary's container. */
+export const IS_PRIMARY = 'curl --fail --silent http://127.0.0.1:8008/primary';
 
 const VARIABLES = `DB_PASSWORD='change$me'
 SHOP_DOMAIN=shop.test
@@ -34,6 +41,13 @@ RESTIC_PASSWORD=sesame
 AWS_ACCESS_KEY_ID=${STORAGE_USER}
 AWS_SECRET_ACCESS_KEY=${STORAGE_SECRET}
 `;
+
+/** The image on which the application is built. Debian publishes it anew every few weeks. */
+export const MOVING_BASE = 'debian:13';
+/** The images on which the example builds. The lab has no registry, so one stand-in gets all these names. */
+const BASES = ['app', 'etcd', 'patroni'].flatMap(
+  (folder) => readFileSync(`${ROOT}examples/shop-ha/${folder}/Dockerfile`, 'utf8').match(/(?<=^FROM ).+/gm) ?? [],
+);
 
 /** The lab has no CA, so the site gets a certificate of its own. */
 const GUIDE = readFileSync(`${ROOT}docs/operate/high-availability.md`, 'utf8')
@@ -51,6 +65,13 @@ export function commandsOf(heading: string): readonly string[] {
   const section = GUIDE.split('\n## ').find((text) => text.startsWith(`${heading}\n`));
   if (section === undefined) throw new Error(`the guide has no section "${heading}"`);
   return [...section.matchAll(/```sh\n([^]*?)```/g)].flatMap(([, block]) => block?.match(COMMAND) ?? []);
+}
+
+interface PatroniMember {
+  readonly role: string;
+  readonly state: string;
+  /** The bytes of the primary's log that a standby lacks. */
+  readonly lag?: number | 'unknown';
 }
 
 /** examples/shop-ha on servers with systemd, and the laptop of a user who follows the guide. */
@@ -72,12 +93,13 @@ export class Shop {
     this.nodes = [...this.servers.nodes];
     for (const node of this.nodes) {
       await this.#importPublicImages(node);
-      await node.ok(`docker import --change 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin' ${PATRONI_BASE} debian:13`);
+      await node.ok(`docker import --change 'ENV PATH=/usr/local/bin:/usr/sbin:/usr/bin' ${PATRONI_BASE} ${MOVING_BASE}
+        for name in ${BASES.join(' ')}; do docker tag ${MOVING_BASE} $name; done`);
     }
     await laptop.ok(`mkdir -p ~/.docker && ln -s ${NEWEST_PLUGINS} ~/.docker/cli-plugins
       cp -R ${ROOT}examples/shop-ha ${PROJECT}
       openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 90 -subj /CN=shop.test \\
-        -addext subjectAltName=DNS:shop.test -keyout /root/shop.key -out ${CERTIFICATE}
+        -addext subjectAltName=DNS:shop.test,DNS:${PREVIEW}.shop.test -keyout /root/shop.key -out ${CERTIFICATE}
       echo cacert = ${CERTIFICATE} >>/root/.curlrc
       echo ${this.node(1).address} shop.test >>/etc/hosts
       mkdir -p /var/lib/docker/s3/uploads
@@ -153,15 +175,39 @@ export class Shop {
 
   /** Runs a script in this server's container of Patroni. */
   inDatabase(node: SystemdMachine, script: string): Promise<string> {
-    return node.ok(`docker exec -i $(docker ps --quiet --filter 'name=^shop_db[123][.]') sh -e`, script);
+    return node.ok(`docker exec -i $(${LIST_DATABASE}) sh -e`, script);
+  }
+
+  /** The servers whose container of Patroni passes this check. */
+  async nodesWhere(check: string): Promise<readonly SystemdMachine[]> {
+    const answers = await Promise.all(
+      this.nodes.map((node) => this.inDatabase(node, `if ${check} >/dev/null; then echo yes; fi`)),
+    );
+    return this.nodes.filter((_, at) => answers[at] === 'yes');
+  }
+
+  /** The id of this server's container of Patroni, once that is healthy. */
+  healthyDatabase(node: SystemdMachine): Promise<string> {
+    const find = async () => (await node.ok(`${LIST_DATABASE} --filter health=healthy`)) || undefined;
+    return waitFor(`a healthy database on ${node.address}`, find, RECOVERY);
+  }
+
+  /** Kills this server's container of Patroni. */
+  async crashDatabase(node: SystemdMachine): Promise<void> {
+    await node.ok(`docker kill $(${LIST_DATABASE})`);
+  }
+
+  /** What Patroni on this server knows of all members. */
+  async members(node: SystemdMachine): Promise<readonly PatroniMember[]> {
+    const cluster = await this.inDatabase(node, 'curl --fail --silent http://127.0.0.1:8008/cluster');
+    return (JSON.parse(cluster) as { readonly members: readonly PatroniMember[] }).members;
   }
 
   /** Lets Patroni switch over to the member on this server. */
   async movePrimaryTo(node: SystemdMachine): Promise<void> {
-    const isPrimary = 'curl --fail --silent http://127.0.0.1:8008/primary';
     const switchOver = 'patronictl switchover --force --candidate "$(hostname)"';
     await eventually(
-      async () => void (await this.inDatabase(node, `${isPrimary} || { ${switchOver}; ${isPrimary}; }`)),
+      async () => void (await this.inDatabase(node, `${IS_PRIMARY} || { ${switchOver}; ${IS_PRIMARY}; }`)),
       RECOVERY,
     );
     await this.isWhole();
@@ -174,11 +220,7 @@ export class Shop {
     return eventually(async () => {
       for (const node of this.nodes) expect(await node.ok(healthy), node.address).toBe('shop_db shop_etcd');
       const [first = this.node(1)] = this.nodes;
-      const cluster = await this.inDatabase(first, 'curl --fail --silent http://127.0.0.1:8008/cluster');
-      const { members } = JSON.parse(cluster) as {
-        readonly members: readonly { readonly role: string; readonly state: string }[];
-      };
-      const states = members.map(({ role, state }) => `${role} ${state}`).sort();
+      const states = (await this.members(first)).map(({ role, state }) => `${role} ${state}`).sort();
       expect(states).toEqual(['leader running', 'quorum_standby streaming', 'quorum_standby streaming']);
     }, RECOVERY);
   }
@@ -196,6 +238,17 @@ export class Shop {
 
   async reconnect(node: SystemdMachine): Promise<void> {
     await node.ok('nft delete table ip partition');
+  }
+
+  /** Limits what each server sends, until the result is disposed of or the server boots again. */
+  async limitLinks(rate: string): Promise<AsyncDisposable> {
+    const limit = `tc qdisc replace dev eth0 root tbf rate ${rate} burst 128kb latency 50ms`;
+    for (const node of this.nodes) await node.ok(limit);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        for (const node of this.nodes) await node.run('tc qdisc delete dev eth0 root');
+      },
+    };
   }
 
   /** Prints what explains a failure. */
