@@ -1,15 +1,13 @@
-// How the members of a replicated group are doing, and when one of them may be stopped.
+// How the members of a replicated group are doing.
 import {
-  effectiveUpdate,
-  hasHealthCheck,
   isDown,
   isDrained,
   isRunnable,
+  isStandingBy,
   isUpdating,
-  msFromDuration,
-  msFromTimestamp,
   nameOf,
   NodeStatus_State,
+  statusMs,
   TaskState,
   taskState,
   type Node,
@@ -18,19 +16,21 @@ import {
 } from '../api/index.js';
 import { by, type ReadTransaction } from '../store/index.js';
 import { replicasWithoutNode } from './awaited-nodes.js';
+import { pinOf } from './data-pin.js';
 import { groupKeyOf } from './groups.js';
-import { fellowMembers, memberCount, memberOf } from './members.js';
-import { replicasOf, THRESHOLDS, uptimeMs, type Replica } from './replicas.js';
+import { hasMajorityWithout, isRunning } from './member-rule.js';
+import { fellowMembers, isScaledToZero, memberCount, memberOf } from './members.js';
+import { replicasOf, THRESHOLDS, type Replica } from './replicas.js';
+import { isHalted } from './stops.js';
+import { sameProgram } from './task-dirty.js';
 import { isOverdue } from './waits.js';
-
-/** For this long, an update of a broken group counts as its repair. A later outage has another cause. */
-const REPAIR_MS = 10 * 60_000;
 
 const STATE_WORDS = {
   healthy: 'which has just started',
   unknown: 'whose node is not connected',
   starting: 'which is starting',
   unhealthy: 'which is not healthy',
+  stopped: 'which is stopped',
 } as const;
 
 /** The store, or what a client has listed. */
@@ -40,16 +40,28 @@ export interface SwarmObjects {
   readonly nodes: () => readonly Node[];
 }
 
+/** `MemberState` explains the kinds. */
 export type Member = {
   /** The name of its service, with the slot if the service has several replicas. */
   readonly name: string;
   readonly service: Service;
-} /** `unknown`: it ran, and its node has not reported since an election. */ & (
+  readonly slot: bigint;
+  readonly nodeId: string;
+  /** Undefined if it has no task that should run. */
+  readonly replica: Replica | undefined;
+} & (
   | { readonly kind: 'healthy' | 'unknown'; readonly task: Task }
-  /** `starting`: it is being replaced, and it may still get healthy in time. */
-  | { readonly kind: 'starting' | 'unhealthy' }
+  | { readonly kind: 'starting' | 'unhealthy' | 'stopped' }
   | { readonly kind: 'without node'; readonly awaited: string }
 );
+
+/** A member for which an update waits. */
+export type AwaitedMember = Member & {
+  /** Whether it has the version that the update brings, or has failed in it. The remedy is then a rollback. */
+  readonly hasNewVersion: boolean;
+  /** Whether its update to that version was rolled back or paused. It may be healthy all the same. */
+  readonly hasFailed: boolean;
+};
 
 export function objectsIn(tx: ReadTransaction): SwarmObjects {
   return {
@@ -67,7 +79,7 @@ export function membersWith(service: Service, swarm: SwarmObjects): readonly Mem
 }
 
 export function hasMajority(members: readonly Member[]): boolean {
-  return members.filter(isRunning).length > members.length / 2;
+  return hasMajorityWithout([], members);
 }
 
 /** Such as `2 of the 3 members of db are healthy`. */
@@ -77,44 +89,11 @@ export function healthWords(service: Service, members: readonly Member[]): strin
 }
 
 /** Such as `member shop_db2, which is not healthy`. */
-export function memberWords(member: Member): string {
+export function memberWords(member: Member | AwaitedMember): string {
+  if (hasFailedUpdate(member)) return `member ${member.name}, on which the new version has failed`;
+  if (isScaledToZero(member.service)) return `member ${member.name}, which is scaled to 0`;
   if (member.kind === 'without node') return `member ${member.name} on ${member.awaited}`;
   return `member ${member.name}, ${STATE_WORDS[member.kind]}`;
-}
-
-/**
- * Another member that is not healthy, for which a drain or a move of this task waits. A task that is not running never
- * waits.
- */
-export function missingBeside(task: Task, members: readonly Member[]): Member | undefined {
-  if (!members.some((member) => runs(member, task))) return undefined;
-  return members.find((member) => member.kind !== 'healthy' && !runs(member, task));
-}
-
-/** The member for which an update has to wait before it stops the task. */
-export function awaitedMember(service: Service, task: Task, swarm: SwarmObjects, nowMs: number): Member | undefined {
-  const members = membersWith(service, swarm);
-  // A member that is not healthy is replaced at once, which may repair it.
-  if (!members.some((member) => runs(member, task))) return undefined;
-  const others = members.filter((member) => !runs(member, task));
-  const coming = others.find(
-    (member) => member.kind === 'starting' || member.kind === 'unknown' || isFresh(member, nowMs),
-  );
-  if (coming !== undefined) return coming;
-  // An update alone never breaks a majority. So the group was broken before, and updating this member may repair it.
-  const isBroken = others.filter(({ kind }) => kind === 'unhealthy').length > members.length / 2;
-  if (isBroken && isRecentUpdate(service, nowMs)) return undefined;
-  const keepsMajority = members.filter(isRunning).length - 1 > members.length / 2;
-  return others.find(({ kind }) => kind === 'unhealthy' || (kind === 'without node' && !keepsMajority));
-}
-
-/** The member for which the service's update waits now, with a new task that is prepared. */
-export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: number): Member | undefined {
-  if (memberOf(service) === undefined) return undefined;
-  const tasks = swarm.tasksOf(service.id).filter(isRunnable);
-  const standby = tasks.find((task) => task.standby !== undefined && taskState(task) === TaskState.READY);
-  const incumbent = tasks.find(({ id }) => id === standby?.standby?.taskId);
-  return incumbent && awaitedMember(service, incumbent, swarm, nowMs);
 }
 
 /**
@@ -124,7 +103,7 @@ export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: num
 export function stopsInPlace(own: Service, task: Task, swarm: SwarmObjects): boolean {
   const isRedundant = (service: Service): boolean => {
     const members = membersWith(service, swarm);
-    const here = members.filter((member) => isRunning(member) && member.task.nodeId === task.nodeId);
+    const here = members.filter((member) => isRunning(member) && member.nodeId === task.nodeId);
     return members.length > 1 && here.length <= 1;
   };
   const key = groupKeyOf(own);
@@ -134,31 +113,63 @@ export function stopsInPlace(own: Service, task: Task, swarm: SwarmObjects): boo
 }
 
 /** Whether the member will not become healthy by waiting. */
-export function isStuck({ kind }: Member): boolean {
-  return kind === 'unhealthy' || kind === 'without node';
+export function isStuck(member: Member | AwaitedMember): boolean {
+  return ['unhealthy', 'stopped', 'without node'].includes(member.kind) || hasFailedUpdate(member);
+}
+
+/** Whether the replica is overdue, or has lately ended again and again in the version that it has now. */
+export function isFailing(replica: Replica | undefined, nowMs: number): boolean {
+  const { ends, recentMs } = THRESHOLDS.finding;
+  const task = replica?.tasks.find((one) => isRunnable(one) && !isStandingBy(one));
+  if (replica === undefined || task === undefined) return false;
+  const isRecent = (old: Task): boolean => Math.abs(nowMs - statusMs(old)) < recentMs;
+  return (
+    isOverdue(task) || replica.ends.filter((old) => isRecent(old) && sameProgram(task.spec, old.spec)).length >= ends
+  );
+}
+
+function hasFailedUpdate(member: Member | AwaitedMember): boolean {
+  return 'hasFailed' in member && member.hasFailed && isRunning(member);
 }
 
 function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
   const wanted = memberCount(service);
-  const tasks = swarm.tasksOf(service.id);
+  const isStopped = isHalted(service) || isScaledToZero(service);
+  const tasks = isStopped ? [] : swarm.tasksOf(service.id);
   const waiting = replicasWithoutNode(service, tasks, swarm.nodes);
-  const replicas = replicasOf(service, tasks).filter(({ live }) => live.length > 0);
-  const existing = replicas.slice(0, wanted).map((replica): Member => {
-    const name = wanted > 1 ? `${nameOf(service)}.${replica.key}` : nameOf(service);
+  const replicas = replicasOf(service, tasks).filter((replica) => replica.tasks.some(isRunnable));
+  const pin = pinOf(service.spec?.task);
+  const nameIn = (slot: bigint): string => (wanted > 1 ? `${nameOf(service)}.${slot}` : nameOf(service));
+  const existing = replicas.map((replica): Member => {
+    const slot = BigInt(replica.key);
     const task = replica.running;
+    const last = task ?? replica.tasks.find((one) => one.nodeId !== '' && one.standby === undefined);
+    const member = {
+      name: nameIn(slot),
+      service,
+      slot,
+      nodeId: task?.nodeId ?? (pin || (last?.nodeId ?? '')),
+      replica,
+    };
     const node = task && swarm.nodes().find(({ id }) => id === task.nodeId);
     if (task !== undefined && node !== undefined && !isDown(node) && !isDrained(node)) {
-      return { name, service, kind: node.status?.state === NodeStatus_State.READY ? 'healthy' : 'unknown', task };
+      return { ...member, kind: node.status?.state === NodeStatus_State.READY ? 'healthy' : 'unknown', task };
     }
     const awaited = waiting.find(({ key }) => key === replica.key)?.awaited;
-    if (awaited !== undefined) return { name, service, kind: 'without node', awaited };
+    if (awaited !== undefined) return { ...member, kind: 'without node', awaited };
     // Its node was just lost, or the scheduler has yet to look at its next task.
     const isUndecided = task !== undefined || replica.live.some(({ nodeId, status }) => nodeId === '' && !status?.err);
     const isComing = isUndecided || (isUpdating(service) && isStarting(replica));
-    return { name, service, kind: isComing ? 'starting' : 'unhealthy' };
+    return { ...member, kind: isComing ? 'starting' : 'unhealthy' };
   });
-  const absent: Member = { name: nameOf(service), service, kind: 'unhealthy' };
-  return [...existing, ...Array.from({ length: wanted - existing.length }, () => absent)];
+  const absent = Array.from({ length: wanted }, (_, at) => BigInt(at + 1))
+    .filter((slot) => !existing.some((member) => member.slot === slot))
+    .slice(0, Math.max(0, wanted - existing.length));
+  const kind = isStopped ? 'stopped' : 'unhealthy';
+  return [
+    ...existing,
+    ...absent.map((slot): Member => ({ name: nameIn(slot), service, slot, nodeId: pin, replica: undefined, kind })),
+  ];
 }
 
 /**
@@ -167,25 +178,5 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
  */
 function isStarting({ tasks, live }: Replica): boolean {
   const isStopping = tasks.some((task) => !isRunnable(task) && taskState(task) === TaskState.RUNNING);
-  return live.some((task) => !isOverdue(task) && (isStopping || task.nodeId !== ''));
-}
-
-/** Whether the pause after its update still lasts. Without a health check, a task must first run for a moment. */
-function isFresh(member: Member, nowMs: number): boolean {
-  if (member.kind !== 'healthy') return false;
-  const delayMs = msFromDuration(effectiveUpdate(member.service.spec?.update).delay) ?? 0;
-  const steadyMs = hasHealthCheck(member.task.spec) ? 0 : THRESHOLDS.deployment.steadyMs;
-  return uptimeMs(member.task, nowMs) < Math.max(delayMs, steadyMs);
-}
-
-function isRecentUpdate({ updateStatus }: Service, nowMs: number): boolean {
-  return Math.abs(nowMs - msFromTimestamp(updateStatus?.startedAt)) < REPAIR_MS;
-}
-
-function isRunning(member: Member): member is Member & { readonly task: Task } {
-  return member.kind === 'healthy' || member.kind === 'unknown';
-}
-
-function runs(member: Member, { id }: Task): boolean {
-  return isRunning(member) && member.task.id === id;
+  return !live.some(isOverdue) && live.some((task) => isStopping || task.nodeId !== '');
 }

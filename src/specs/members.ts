@@ -28,9 +28,13 @@ export function declaredGroupOf({ spec }: HasSpec): string | undefined {
   return spec?.mode.case === 'replicated' ? spec.annotations?.labels[MEMBER_OF_LABEL] : undefined;
 }
 
-/** How many members the service gives its group. */
+/** How many members the service gives its group. One that is scaled to 0 counts as a member that is stopped. */
 export function memberCount({ spec }: HasSpec): number {
-  return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
+  return spec?.mode.case === 'replicated' ? Math.max(1, Number(spec.mode.value.replicas)) : 0;
+}
+
+export function isScaledToZero({ spec }: HasSpec): boolean {
+  return spec?.mode.case === 'replicated' && spec.mode.value.replicas === 0n;
 }
 
 /** Equal for the members of one group, and undefined for a service without one. */

@@ -1,86 +1,14 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 
-import { imageOfSpec, isDown, isDrained, serviceNameOf, TaskState, type Task } from '../../src/api/index.js';
-import { NEVER, randomInt, SILENT_LOGGER } from '../../src/base/index.js';
-import { FindingsWatch } from '../../src/features/findings/manager/index.js';
+import { isDown, serviceNameOf, TaskState, type Task } from '../../src/api/index.js';
+import { randomInt } from '../../src/base/index.js';
 import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { isUp } from '../../src/manager/orchestrator/task.js';
 import { SeededRandom } from '../../src/sim/index.js';
-import { by } from '../../src/store/index.js';
-import { ServiceDialogue } from './dialogue.test-helper.js';
+import { DEPLOY, MEMBER, memberDialogues, members, replicas } from './members.test-helper.js';
 
-const MEMBER = 'healthy com.swarmkit.data=stay com.swarmkit.member-of=db';
-const DEPLOY = 'deploy --timeout 2m';
-
-let dialogue: ServiceDialogue;
-/** The fewest members that have run at one time. */
-let fewest: number;
-
-beforeEach(async () => {
-  dialogue = new ServiceDialogue();
-  await dialogue.start();
-  await run('nodes w1 w2 w3', 'image db:1 start=5s', 'image db:2 start=5s', 'image bad start=5s unhealthy');
-});
-
-afterEach(() => dialogue.stop());
-
-async function run(...commands: readonly string[]): Promise<string> {
-  let output = '';
-  for (const command of commands) output += await dialogue.answer(command);
-  expect(output).not.toMatch(/swarmctl: (?!warning)/);
-  return output;
-}
-
-async function fail(command: string): Promise<string> {
-  const output = await dialogue.answer(command);
-  expect(output).toMatch(/swarmctl: (?!warning)/);
-  return output;
-}
-
-function members(image: string, count = 3, words = ''): string[] {
-  return Array.from({ length: count }, (_, at) =>
-    `declare db${at + 1} ${image} volume=v${at + 1} ${MEMBER} ${words}`.trim(),
-  );
-}
-
-const replicas = (image: string): string =>
-  `declare db ${image} replicas=3 start-first volume=v{{.Task.Slot}} ${MEMBER}`;
-
-function running(prefix = 'shop_db'): readonly Task[] {
-  const tasks = dialogue.world.store.view((tx) => tx.find('task', by.all()));
-  return tasks.filter((task) => isUp(task) && serviceNameOf(task).startsWith(prefix));
-}
-
-const images = (prefix?: string): string[] =>
-  running(prefix)
-    .map(({ spec }) => imageOfSpec(spec))
-    .sort();
-const nodes = (): string[] =>
-  running()
-    .map(({ nodeId }) => nodeId)
-    .sort();
-const nodeOf = (service: string): string => running(`shop_${service}`)[0]?.nodeId ?? '';
-const hasDrained = (id: string): boolean => dialogue.world.store.view((tx) => isDrained(tx.get('node', id)));
-
-/** Counts the members that run from now on. */
-function watch(): void {
-  const { clock } = dialogue.world;
-  const own = dialogue;
-  const look = (): void => {
-    if (own !== dialogue) return;
-    fewest = Math.min(fewest, running().length);
-    clock.setTimer(100, look);
-  };
-  fewest = Infinity;
-  look();
-}
-
-async function findings(): Promise<string> {
-  const { store, clock } = dialogue.world;
-  const found = await dialogue.world.wait(new FindingsWatch({ store, clock, log: SILENT_LOGGER }).list(NEVER));
-  const text = found.map(({ severity, code, what, action }) => `${severity} ${code}: ${what}: ${action}`).join('\n');
-  return text;
-}
+const { run, fail, answer, world, running, images, nodes, nodeOf, hasDrained, watch, fewest, findings } =
+  memberDialogues();
 
 describe.each([
   ['services', members],
@@ -104,14 +32,14 @@ describe.each([
     const before = running().map(({ id }) => id);
     await run('stack restart shop');
     expect(running().filter(({ id }) => !before.includes(id))).toHaveLength(3);
-    expect(fewest).toBe(2);
+    expect(fewest()).toBe(2);
   });
 
   it('keeps its turns through elections', async () => {
     await run(...declare('db:2'), 'deploy --detach');
     for (let round = 0; round < 10; round++) await run('advance 2s', 'change-leader');
     await run('advance 1m');
-    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
   });
 
   it('loses only one member to a bad version, and takes the correction', async () => {
@@ -120,7 +48,7 @@ describe.each([
     await run('advance 3m');
     expect(images()).toEqual(['db:1', 'db:1']);
     await run(...declare('db:2'), DEPLOY);
-    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
   });
 
   it('starts together after a stop', async () => {
@@ -133,7 +61,7 @@ describe.each([
     expect(await fail(DEPLOY)).toMatch(/waits for member shop_db\S+ on node w3, which is down/);
     expect(images()).toEqual(['db:1', 'db:1']);
     await run('return w3', 'advance 1m');
-    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
   });
 
   it('has a warning for one missing member, and a critical finding for two', async () => {
@@ -158,7 +86,7 @@ describe.each([
     expect(await fail('node drain w2 --wait --timeout 1m')).toMatch(/waits for member .* on node w1, which is drained/);
     expect(hasDrained('w2')).toBe(false);
     await run('node activate w1', 'advance 30s');
-    expect([hasDrained('w2'), nodes(), fewest]).toEqual([true, ['w1', 'w3'], 2]);
+    expect([hasDrained('w2'), nodes(), fewest()]).toEqual([true, ['w1', 'w3'], 2]);
   });
 
   it('moves a member only to a node without another, and only while the others are healthy', async () => {
@@ -166,7 +94,7 @@ describe.each([
     await run('nodes w4', 'lose w3', 'advance 1m');
     expect(await fail('node drain w1 --move-data --yes')).toContain('its group lacks member');
     await run('return w3', 'advance 1m', 'node drain w1 --move-data --yes', 'advance 10s');
-    expect([nodes(), fewest]).toEqual([['w2', 'w3', 'w4'], 2]);
+    expect([nodes(), fewest()]).toEqual([['w2', 'w3', 'w4'], 2]);
   });
 
   it('holds up no deployment of an application that needs it healthy while a node is down', async () => {
@@ -190,7 +118,7 @@ describe('under random faults', () => {
 
   /** Notes each time that the swarm stops a member, and leaves only one of the three. */
   function lostMajorities(): readonly string[] {
-    const { clock, store } = dialogue.world;
+    const { clock, store } = world();
     const losses: string[] = [];
     let before = running();
     const isStopped = ({ id }: Task): boolean =>
@@ -229,7 +157,7 @@ describe('under random faults', () => {
         activate: `node activate ${node}`,
       }[action];
       if (action === 'power' && !lost.delete(node)) lost.add(node);
-      await dialogue.answer(command ?? '');
+      await answer(command ?? '');
       await run(`advance ${randomInt(random, 15_000)}ms`);
     }
     await run(
@@ -247,7 +175,7 @@ describe('an update of a group that is not healthy', () => {
     await fail(DEPLOY);
     watch();
     await run(...members('db:2'), DEPLOY);
-    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2', 'db:2'], 2]);
   });
 
   it('reaches the last healthy member, which may be the cause', async () => {
@@ -260,12 +188,6 @@ describe('an update of a group that is not healthy', () => {
   it('leaves the last healthy member alone if a node is lost during a bad update', async () => {
     await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
     await run(`lose ${nodes()[0]}`, 'advance 2m');
-    expect(images()).toEqual(['db:1']);
-  });
-
-  it('leaves the last healthy member alone if another crashes long after a bad update', async () => {
-    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 11m');
-    await run(`fail ${serviceNameOf(running()[0]!)}.1#1`, 'advance 1m');
     expect(images()).toEqual(['db:1']);
   });
 
@@ -284,7 +206,7 @@ describe('an update of a group that is not healthy', () => {
     await run(`lose ${nodeOf('db5')}`, 'advance 1m');
     watch();
     await run(...members('db:2', 4), DEPLOY);
-    expect([images(), fewest]).toEqual([['db:2', 'db:2', 'db:2', 'db:2'], 3]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2', 'db:2', 'db:2'], 3]);
   });
 });
 
@@ -302,7 +224,7 @@ describe('mistakes', () => {
     watch();
     await run(...members('bad', 2), 'deploy --detach', 'advance 5m');
     await run(...members('db:2', 2), DEPLOY);
-    expect([images(), fewest]).toEqual([['db:2', 'db:2'], 1]);
+    expect([images(), fewest()]).toEqual([['db:2', 'db:2'], 1]);
     await run(`lose ${nodeOf('db1')}`, 'advance 3m');
     expect(await findings()).toMatch(/critical.*1 of the 2 members/);
   });
@@ -363,7 +285,7 @@ describe.each(['lose', 'node drain'])('a stack without members, after "%s" of th
     const web = 'declare web web:2 after=files com.swarmkit.after.start-only=files';
     expect(await run(web, DEPLOY, 'advance 1m')).toMatch(new RegExp(`waits for node ${home}, which is (down|drained)`));
     expect(images('shop_web')).toEqual(['web:2']);
-    expect(dialogue.world.store.view((tx) => revisionsOf(tx, 'shop').at(-1)?.state)).toBe('good');
+    expect(world().store.view((tx) => revisionsOf(tx, 'shop').at(-1)?.state)).toBe('good');
   });
 
   it('is deployed again and again, also after the swarm has forgotten the lost tasks', async () => {

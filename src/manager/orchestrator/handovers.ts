@@ -1,6 +1,8 @@
 import { hasEnded, isRunnable, isStandingBy, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { SetMap, type Instant, type Pace } from '../../base/index.js';
-import { awaitedMember, objectsIn } from '../../specs/member-health.js';
+import { objectsIn } from '../../specs/member-health.js';
+import { awaitedMember } from '../../specs/member-waits.js';
+import { memberOf } from '../../specs/members.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import { taskWait } from '../../specs/waits.js';
@@ -8,7 +10,7 @@ import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../.
 import type { DelayedStarts } from './delayed-starts.js';
 import { isLost, stoppingOf, tasksIn } from './restart-supervisor.js';
 import { incumbentFor } from './standby.js';
-import { isThrough } from './task.js';
+import { isThrough, isUp } from './task.js';
 import { updateSettings } from './update-settings.js';
 
 /** How often a waiting member of a replicated group checks whether the others are healthy again. */
@@ -95,10 +97,11 @@ export class Handovers {
     if (incumbent !== undefined) {
       // The service was changed again, or rolled back.
       if (this.#isDirty(tx, service, task)) return tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
+      const old = withHealthNoted(tx, service, incumbent);
       if (!canTakeOver(tx, task)) return;
       if (!this.#hasTurn(tx, service)) return this.#queued.add(service.id, task.id);
-      if (awaitedMember(service, incumbent, objectsIn(tx), nowMs) !== undefined) return void this.#members.add(task.id);
-      tx.update('task', { ...incumbent, desiredState: TaskState.SHUTDOWN });
+      if (awaitedMember(service, old, objectsIn(tx), nowMs) !== undefined) return void this.#members.add(task.id);
+      tx.update('task', { ...old, desiredState: TaskState.SHUTDOWN });
       this.#underWay.add(service.id, task.id);
     }
     this.#forget(task);
@@ -137,6 +140,13 @@ export class Handovers {
     const incumbentId = standby?.taskId ?? '';
     if (this.#byIncumbent.get(incumbentId) === id) this.#byIncumbent.delete(incumbentId);
   }
+}
+
+/** Notes that a member's own version works. After a crash it then restarts in that version, and goes on waiting. */
+function withHealthNoted(tx: WriteTransaction, service: Service, incumbent: Task): Task {
+  if (memberOf(service) === undefined || incumbent.wasHealthy === true || !isUp(incumbent)) return incumbent;
+  tx.update('task', { ...incumbent, wasHealthy: true });
+  return tx.get('task', incumbent.id) ?? incumbent;
 }
 
 function canTakeOver(tx: ReadTransaction, task: Task): boolean {

@@ -22,6 +22,7 @@ import {
 } from '../../api/index.js';
 import type { Instant, Random } from '../../base/index.js';
 import { hasLostOwner } from '../../specs/groups.js';
+import { memberOf } from '../../specs/members.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { taskWait } from '../../specs/waits.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
@@ -116,13 +117,15 @@ export class RestartSupervisor {
 
   /**
    * Whether an outdated task comes back in its own version, because the new one cannot start yet. The new task of its
-   * slot tells that or, before the slot has its turn, those of the other slots.
+   * slot tells that or, before the slot has its turn, those of the other slots. A member of a replicated group whose
+   * version has worked always does, and the handover decides when it gets the new one.
    */
   #keepsVersion(tx: ReadTransaction, service: Service, task: Task, context: RestartContext): boolean {
     const mates = tasksIn(tx, service, task).filter(isRunnable);
     const standby = standbyFor(task, mates);
-    if (standby !== undefined) return isUnprepared(standby);
     const isNew = (each: Task): boolean => !this.check.isDirty(service, each, tx.get('node', each.nodeId));
+    if (task.wasHealthy === true && memberOf(service) !== undefined && !isNew(task)) return true;
+    if (standby !== undefined) return isUnprepared(standby);
     if (!isUpdating(service) && !isPaused(service)) return false;
     if (isStandingBy(task) || isNew(task) || containerOfSpec(task.spec) === undefined) return false;
     // With start-first, nothing holds the new task back, so the old version might open files that it has upgraded.

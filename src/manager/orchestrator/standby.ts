@@ -20,7 +20,7 @@ export function incumbentIn(slot: readonly Task[], isDirty: (task: Task) => bool
   const started = slot.filter((task) => isUp(task) || (isRunnable(task) && taskState(task) === TaskState.STARTING));
   if (!started.every((task) => isDirty(task) && containerOfSpec(task.spec) !== undefined)) return undefined;
   const isRestarting = (task: Task): boolean =>
-    isRunnable(task) && isDirty(task) && standbyFor(task, slot) !== undefined;
+    isRunnable(task) && isDirty(task) && (task.wasHealthy === true || standbyFor(task, slot) !== undefined);
   return started.find(isUp) ?? started[0] ?? slot.find(isRestarting);
 }
 

@@ -81,6 +81,7 @@ export function asCopyOf(old: Task, made: Task, service: Service): Task {
     spec: spec && service.spec?.mode.case === 'global' ? { ...spec, placement: made.spec?.placement } : spec,
     specVersion,
     ...(old.adoptedPlacement && !isPrevious && { adoptedPlacement: old.adoptedPlacement }),
+    ...(old.wasHealthy === true && { wasHealthy: true }),
     serviceAnnotations: old.serviceAnnotations,
     logDriver: old.logDriver,
     endpoint: { ...create(EndpointSchema), spec: old.endpoint?.spec },

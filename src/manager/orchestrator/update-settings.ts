@@ -5,6 +5,7 @@ import {
   type Service,
   type UpdateConfig_FailureAction,
 } from '../../api/index.js';
+import { memberOf } from '../../specs/members.js';
 
 /** If the delay is not shorter than the monitoring time, monitoring lasts this much longer. Source: SwarmKit. */
 const MONITOR_EXTENSION_MS = 1_000;
@@ -28,8 +29,10 @@ export function updateSettings(service: Service, dirtySlots: number): UpdateSett
   const config = effectiveUpdate(isRollingBack(service) ? service.spec?.rollback : service.spec?.update);
   const delayMs = msFromDuration(config.delay) ?? 0;
   const monitorMs = msFromDuration(config.monitor) ?? 0;
+  // Members prepare their new tasks together. The rule for replicated groups then lets one after the other take over.
+  const isUnlimited = config.parallelism === 0n || memberOf(service) !== undefined;
   return {
-    parallelism: config.parallelism === 0n ? dirtySlots : Number(config.parallelism),
+    parallelism: isUnlimited ? dirtySlots : Number(config.parallelism),
     delayMs,
     monitorMs,
     lastMonitorMs: delayMs >= monitorMs ? delayMs + MONITOR_EXTENSION_MS : monitorMs,

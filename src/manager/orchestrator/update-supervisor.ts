@@ -16,7 +16,11 @@ import {
   type Task,
 } from '../../api/index.js';
 import type { Instant, Pace, Random } from '../../base/index.js';
-import { isOfCurrentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
+import { isFailing, objectsIn } from '../../specs/member-health.js';
+import { awaitedMember } from '../../specs/member-waits.js';
+import { memberOf } from '../../specs/members.js';
+import { replicasOf } from '../../specs/replicas.js';
+import { isOfCurrentVersion, sameProgram, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
@@ -77,6 +81,7 @@ export class UpdateSupervisor {
     }
     if (isPaused(service)) return this.suspend(service, slots);
     this.forget(service.id);
+    if (memberOf(service) !== undefined) batch.update((tx) => forgetLostHealth(tx, service, slots, now.nowMs));
     const { dirty, made, unfinished } = await this.#compare(batch, service, slots, present, pace);
     if (dirty.length + made.length + unfinished.length === 0) {
       if (isUpdating(service)) this.#conclude(batch, service.id, { kind: 'completed' }, now.nowMs);
@@ -229,12 +234,12 @@ export class UpdateSupervisor {
     const verdict = run.takeVerdict(monotonicMs);
     // The old version must not start when a node returns long after the update.
     for (const key of verdict?.kind === 'completed' ? run.vacantSlots : []) {
-      batch.update((tx) =>
-        this.#stop(
-          tx,
-          tasksAt(tx, run, key).filter((task) => this.#isTaskDirty(tx, run.service, task)),
-        ),
-      );
+      batch.update((tx) => {
+        const outdated = tasksAt(tx, run, key).filter((task) => this.#isTaskDirty(tx, run.service, task));
+        const waits = (task: Task): boolean =>
+          awaitedMember(run.service, task, objectsIn(tx), context.nowMs) !== undefined;
+        if (!outdated.some(waits)) this.#stop(tx, outdated);
+      });
     }
     if (verdict !== undefined) this.#conclude(batch, run.service.id, verdict, context.nowMs);
     return verdict;
@@ -364,6 +369,20 @@ export class UpdateSupervisor {
       const concluded = service === undefined ? undefined : withVerdict(service, verdict, nowMs);
       if (concluded !== undefined) tx.update('service', concluded);
     });
+  }
+}
+
+/**
+ * A member that has waited through an earlier update, and fails in its own version by now, needs the correction at once.
+ * Otherwise members that only get healthy together would wait for each other.
+ */
+function forgetLostHealth(tx: WriteTransaction, service: Service, slots: readonly Slot[], nowMs: number): void {
+  for (const slot of slots) {
+    const task = tx.get('task', slot.find(({ wasHealthy }) => wasHealthy)?.id ?? '');
+    const waitsAlready = slot.some((mate) => isStandingBy(mate) && sameProgram(service.spec?.task, mate.spec));
+    if (task === undefined || waitsAlready) continue;
+    const [replica] = replicasOf(service, tasksIn(tx, service, task));
+    if (isFailing(replica, nowMs)) tx.update('task', { ...task, wasHealthy: undefined });
   }
 }
 

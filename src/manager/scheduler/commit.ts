@@ -17,6 +17,7 @@ import {
 import type { Random } from '../../base/index.js';
 import type { WriteTransaction } from '../../store/index.js';
 import { claimNode } from './affinities.js';
+import { withoutSafeDrain } from './draining-homes.js';
 import type { Assignment, Decision } from './place-tasks.js';
 import { isAttachment } from './requirements.js';
 
@@ -79,7 +80,9 @@ function commitAssignment(
 ): CommitOutcome {
   if (!isRunnable(task)) return 'stale';
   const node = tx.get('node', decision.nodeId);
-  if (node === undefined || !(acceptsTasks(node) || isAttachment(task))) return 'stale';
+  if (node === undefined) return 'stale';
+  if (!acceptsTasks(decision.isDespiteDrain === true ? withoutSafeDrain(node) : node) && !isAttachment(task))
+    return 'stale';
   if (!claimNode(tx, task, node.id, random)) return 'stale';
   if (decision.volumes.length > 0) {
     const volumes = decision.volumes.map((attachment) => tx.get('volume', attachment.id));

@@ -7,6 +7,7 @@ import {
   type VolumeAttachment,
 } from '../../api/index.js';
 import type { ClusterState } from './cluster-state.js';
+import { mayOutlastDrain, onDrainingHome } from './draining-homes.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
@@ -22,6 +23,8 @@ export interface Assignment {
   readonly generic: GenericResource[];
   readonly volumes: VolumeAttachment[];
   readonly message: string;
+  /** See `onDrainingHome`. */
+  readonly isDespiteDrain?: boolean;
 }
 
 /** What happens to a task. */
@@ -149,13 +152,16 @@ function* placeGroup(
     if (!placement.place(take)) {
       const error = state.inPlaceOf([task], () => noSuitableNode(pipeline, nodes));
       yield { decisions, effort: placement.takeLooks() + nodes.length + decisions.length * EFFORT_PER_TASK };
-      if (error === told && !state.hasStandbys && !nodes.some(({ isFull }) => isFull)) return;
+      const hasExceptions = state.hasStandbys || nodes.some(({ isFull }) => isFull) || mayOutlastDrain(state, task);
+      if (error === told && !hasExceptions) return;
       let hasAsked = false;
       yield* inChunks([task, ...rest], (each) => {
         const inPlace = assignInPlace(state, each, pipeline, CHOSEN);
         if (inPlace !== undefined) return [inPlace];
         const home = fullHome(state, each, pipeline) ?? fullNodeForBackup(state, pipeline);
         if (home !== undefined) return [assign(state, each, home, pipeline.required, CHOSEN)];
+        const atHome = onDrainingHome(state, each, (info, required) => assign(state, each, info, required, CHOSEN));
+        if (atHome !== undefined) return [{ ...atHome, isDespiteDrain: true }];
         // One answer holds for the group, and the capacity that one old task leaves may be enough.
         const needsRoom = !hasAsked && mustFreeCapacity(state, each);
         hasAsked ||= isStandingBy(each);

@@ -92,6 +92,27 @@ it('sets a running group back only as a whole, and only with files', async () =>
   expect(DATABASES.map((volume) => swarm.found(volume))).toEqual(SLOTS.map(() => filesOf('a1')));
 });
 
+it('takes no majority from a running group, and no member to the node of another', async () => {
+  const swarm = await withGroups();
+  const refusalOf = async (words: string) => (await swarm.run(`data restore ${words} --yes`)).err;
+  expect(await refusalOf('ha_db1 ha_db2')).toContain('would stop ha_db1 and ha_db2 at once');
+  const added = await addWorker(swarm);
+  await swarm.succeed('stack stop ha');
+  expect(await refusalOf(`ha_db1 ha_db2 --node ${added.name}`)).toContain(
+    `would leave ha_db1 and ha_db2 on ${added.name}`,
+  );
+  await swarm.succeed('stack start ha');
+
+  // The other member stops after the plan, so the switch waits for it.
+  await swarm.succeed('data restore ha_db1 --yes --detach');
+  await swarm.succeed('service scale ha_db2=0 --detach');
+  await swarm.cluster.step(60_000);
+  expect(swarm.found('ha_db1')).not.toEqual(filesOf('b1'));
+  await swarm.succeed('service scale ha_db2=1 --detach');
+  await swarm.cluster.step(60_000);
+  expect(swarm.found('ha_db1')).toEqual(filesOf('b1'));
+});
+
 it('asks for a backup only of a group that has none, and is not etcd', async () => {
   const swarm = await withGroups();
   const unprotected = () =>

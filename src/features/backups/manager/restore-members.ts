@@ -2,7 +2,7 @@
 import { RestoreMode, type RestoredVolume, type RestoreRequest } from '../../../api/index.js';
 import { argv, commandLine, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { isNodeLost } from '../../data/manager/index.js';
+import { checkMembersOfRestore, isNodeLost } from '../../data/manager/index.js';
 import { fellowVolumes, isKnownToRefill } from '../../data/model/fellow-volumes.js';
 import { dataRecord } from '../../data/model/index.js';
 import { runsPatroni, serverOf } from '../model/database-server.js';
@@ -73,6 +73,13 @@ export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: Rea
   const fellows = fellowVolumes(tx, volume);
   const intact = fellows.filter((fellow) => !lost.has(fellow) && dataRecord(tx, fellow) !== undefined);
   return isKnownToRefill(tx, volume) && 2 * intact.length > fellows.length + 1;
+}
+
+/** Refuses the switch to the restored files if it would harm a replicated group. */
+export function checkGroups(tx: ReadTransaction, volumes: readonly RestoredVolume[]): void {
+  const places = volumes.map(placeOf);
+  const targetsOf = (some: typeof places) => new Map(some.map(({ volume, nodeId }) => [volume, nodeId]));
+  checkMembersOfRestore(tx, targetsOf(places), targetsOf(places.filter(({ homeId }) => isNodeLost(tx, homeId))));
 }
 
 /** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */

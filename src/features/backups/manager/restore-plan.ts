@@ -32,6 +32,7 @@ import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
 import { lossesOfRestore, withStateOfHome } from './restore-losses.js';
 import {
+  checkGroups,
   choosePatroniFiles,
   isRefilledByGroup,
   partialGroupWarnings,
@@ -92,6 +93,7 @@ export class RestorePlanner {
     }
     const affected = volumes.filter((restored) => this.#changes(restored));
     const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
+    if (switches) deps.store.view((tx) => checkGroups(tx, affected));
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
     const changing = switches ? affected.map((restored) => withStateOfHome(restored, copies)) : affected;

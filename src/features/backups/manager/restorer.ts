@@ -33,6 +33,7 @@ import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { explain, notesOf, PENDING_JOB, startFill, startReset, type RestoreDeps } from './restore-jobs.js';
 import { backupMsOf } from './restore-losses.js';
+import { checkGroups } from './restore-members.js';
 import {
   filledBy,
   incomingOf,
@@ -272,6 +273,8 @@ export class Restorer implements Component {
     await this.#checkIncoming(restore, signal);
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
+      // Another member may have failed since the plan. The restore then waits for it.
+      checkGroups(tx, restore.volumes);
       replacer.hold(tx, restore.id, places);
       this.#unswapped.add(restore.id);
       return { state: Restore_State.SWITCHING };

@@ -141,7 +141,8 @@ class DrainPlan {
     store.view((tx) => {
       const trouble = nodeTrouble(tx.get('node', nodeId));
       if (trouble !== undefined) throw refusal(`node ${hostname} is ${trouble}`);
-      planMove(tx, { volumes, nodeId }, (id, task) => this.trial.obstacleOn(id, task));
+      const planned = new Map(this.#pairs.map(({ to }) => [to.volume, to.nodeId]));
+      planMove(tx, { volumes, nodeId }, (id, task) => this.trial.obstacleOn(id, task), planned);
       checkNoHostDirectory(tx, volumes);
     });
     const pairs: CopyPair[] = [];

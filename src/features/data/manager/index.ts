@@ -7,3 +7,4 @@ export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';
 export { dataRemedy } from './troubles.js';
 export { DataServer } from './data-server.js';
+export { checkMembersOfRestore } from './member-moves.js';

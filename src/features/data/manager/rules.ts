@@ -14,7 +14,6 @@ import {
 import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { membersOfGroups } from '../../../specs/groups.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
-import { membersWith, memberWords, missingBeside, objectsIn } from '../../../specs/member-health.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
@@ -39,6 +38,7 @@ import {
   withUses,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
+import { checkMembers, type VolumePlaces } from './member-moves.js';
 import { nodesWithLeftovers } from './records.js';
 import { movesWithoutCopy, needsRecords, liveTasksOf, tasksTiedTo, withCurrentPlacement } from './users.js';
 
@@ -63,11 +63,13 @@ interface NodeReport {
 /**
  * Checks a move against the store, and returns the records of the volumes to copy: the named ones and those that are
  * mounted with them, unless they are on the node already.
+ * @param planned the targets of the moves that come before this one in the same command.
  */
 export function planMove(
   tx: ReadTransaction,
   request: VolumeRequest,
   obstacleOn: DataDeps['obstacleOn'],
+  planned: VolumePlaces = new Map(),
 ): readonly DataRecord[] {
   const to = checkRequest(tx, request);
   const group = whatMovesWith(tx, request.volumes).map((volume) => requiredRecord(tx, volume));
@@ -81,10 +83,10 @@ export function planMove(
     for (const task of liveTasksOf(tx, [record.volume]).filter(isRunnable)) checkUser(tx, task, record);
   }
   const volumes = records.map(({ volume }) => volume);
+  checkMembers(tx, volumes, request.nodeId, planned);
   for (const task of tasksTiedTo(tx, volumes).filter(isRunnable)) {
     if (task.nodeId === request.nodeId) continue;
     checkNoJob(task);
-    checkOtherMembers(tx, task);
     const obstacle = obstacleOn(request.nodeId, withCurrentPlacement(tx, task));
     if (obstacle === undefined) continue;
     // A task that mounts none of the volumes is in a group (`com.swarmkit.group`) with a task that does.
@@ -348,20 +350,6 @@ export function jobUsing(tx: ReadTransaction, volumes: readonly string[]): strin
 
 function isRunningJob(task: Task): boolean {
   return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
-}
-
-/**
- * Refuses to stop a member of a replicated group while another member of that group is unhealthy. A replicated group is
- * a set of tasks with the label `com.swarmkit.member-of` that replicate data among themselves, such as etcd's.
- */
-function checkOtherMembers(tx: ReadTransaction, task: Task): void {
-  const service = tx.get('service', task.serviceId);
-  const missing = service && missingBeside(task, membersWith(service, objectsIn(tx)));
-  if (missing === undefined) return;
-  throw refusal(
-    `the move would stop ${serviceNameOf(task)}, and its group lacks ${memberWords(missing)}: ` +
-      'repair that one first, or stop this one yourself with swarmctl stack stop',
-  );
 }
 
 function checkNoJob(task: Task): void {

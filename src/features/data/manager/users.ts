@@ -8,6 +8,7 @@ import {
   isPaused,
   isRunnable,
   isStandingBy,
+  StandbySchema,
   TaskSchema,
   TaskState,
   TaskStatusSchema,
@@ -110,6 +111,9 @@ export function evict(
   for (const task of tasksToEvict(batch, volumes)) {
     if (!isRunnable(task) || !isOnNode(task) || task.nodeId === nodeId) continue;
     batch.update((tx) => {
+      const stored = tx.get('task', task.id);
+      if (stored === undefined || !isRunnable(stored)) return;
+      if (task.wasHealthy === true && evictWaitingMember(tx, task, nodeId, deps)) return;
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
       const isPerNode = mode === 'global' || mode === 'globalJob';
@@ -119,6 +123,30 @@ export function evict(
       tx.create('task', { ...successorOf(withCurrentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
     });
   }
+}
+
+/**
+ * A member of a replicated group whose update waits comes back in its own version, and its new task stands by again.
+ * Returns false, and changes nothing, if no update waits.
+ */
+function evictWaitingMember(
+  tx: WriteTransaction,
+  task: Task,
+  nodeId: string,
+  deps: Pick<DataDeps, 'random' | 'clock'>,
+): boolean {
+  const waiting = tx.find('task', by.slot(task.serviceId, task.slot)).find(isStandingBy);
+  if (waiting === undefined) return false;
+  const successor = { ...successorOf(withCurrentPlacement(tx, task), deps), wasHealthy: true };
+  const standby = create(StandbySchema, { taskId: successor.id });
+  if (isOnNode(waiting) && waiting.nodeId !== nodeId) {
+    // The update follows the first task that the slot gets after this one's end, so that must be the new version.
+    tx.update('task', { ...waiting, desiredState: TaskState.SHUTDOWN });
+    tx.create('task', { ...successorOf(withCurrentPlacement(tx, waiting), deps), standby });
+  } else tx.update('task', { ...waiting, standby });
+  tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
+  tx.create('task', successor);
+  return true;
 }
 
 /**
@@ -132,7 +160,9 @@ function tasksToEvict(batch: Batch, volumes: readonly string[]): readonly Task[]
     for (const { serviceId, slot } of tasksTiedTo(tx, volumes)) {
       const service = tx.get('service', serviceId);
       if (service === undefined || !isPaused(service)) continue;
-      for (const task of tx.find('task', by.slot(serviceId, slot)).filter(isStandingBy)) {
+      const mates = tx.find('task', by.slot(serviceId, slot));
+      if (mates.some((mate) => isRunnable(mate) && mate.wasHealthy === true)) continue;
+      for (const task of mates.filter(isStandingBy)) {
         tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
       }
     }

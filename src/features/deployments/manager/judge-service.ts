@@ -25,7 +25,8 @@ import {
 } from '../../../api/index.js';
 import { SECOND_MS } from '../../../base/index.js';
 import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
-import { isStuck, memberInTheWay, memberWords } from '../../../specs/member-health.js';
+import { isStuck, memberWords } from '../../../specs/member-health.js';
+import { memberInTheWay } from '../../../specs/member-waits.js';
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { isStopped } from '../../../specs/stops.js';

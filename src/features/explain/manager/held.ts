@@ -11,7 +11,8 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { movedFrom } from '../../../specs/labels.js';
-import { memberInTheWay, memberWords, objectsIn } from '../../../specs/member-health.js';
+import { memberWords, objectsIn } from '../../../specs/member-health.js';
+import { memberInTheWay } from '../../../specs/member-waits.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
 import type { Reason, TaskFacts } from './facts.js';
 import { momentWords, nodeWords } from './words.js';

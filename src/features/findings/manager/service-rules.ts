@@ -26,11 +26,11 @@ import {
   hasMajority,
   healthWords,
   isStuck,
-  memberInTheWay,
   membersWith,
   memberWords,
   objectsIn,
 } from '../../../specs/member-health.js';
+import { memberInTheWay } from '../../../specs/member-waits.js';
 import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';

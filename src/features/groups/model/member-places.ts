@@ -30,6 +30,10 @@ export class MemberPlaces {
     return true;
   }
 
+  has(serviceName: string): boolean {
+    return this.#byName.has(serviceName);
+  }
+
   /** Undefined for a service that is no member. */
   fellowsOf(serviceName: string, slot: bigint): Fellows | undefined {
     const own = this.#byName.get(serviceName);

@@ -136,7 +136,8 @@ export function parseMembers(output: string): readonly MemberSummary[] | undefin
     if (TaskTemplate?.ContainerSpec?.Labels?.[PREVIEW_LABEL] !== undefined) return [];
     const group = `${Labels[NAMESPACE_LABEL] ?? ''}/${Labels[MEMBER_OF_LABEL]}`;
     const own = running.filter(({ ServiceID }) => ServiceID === ID);
-    const length = Mode.Replicated?.Replicas ?? 0;
+    // A service that is scaled to 0 is a member that is stopped.
+    const length = Mode.Replicated === undefined ? 0 : Math.max(1, Mode.Replicated.Replicas ?? 0);
     return Array.from({ length }, (_, at) => ({ group, name: Name, nodeId: own[at]?.NodeID }));
   });
 }

@@ -1,5 +1,6 @@
 import { argv, commandLine } from '../../../base/index.js';
 import { isInSwarm, nodeIdOf } from './checks.js';
+import { objectionTo } from '../../../specs/member-rule.js';
 import type { Build, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { INSTALLED } from './survey.js';
 
@@ -67,9 +68,17 @@ export function quorumObstacle(facts: Facts, nodes: readonly NodeSummary[] | und
 export function memberObstacle(facts: Facts, members: readonly MemberSummary[]): string | undefined {
   // A swarmd that does not answer serves no member, and the upgrade may be its repair.
   if (facts.docker?.state !== 'active') return undefined;
-  for (const own of members.filter(({ nodeId }) => nodeId === facts.docker?.nodeId)) {
-    const missing = members.find(({ group, nodeId }) => group === own.group && nodeId === undefined);
-    if (missing !== undefined) return `it runs ${own.name}, whose group lacks ${missing.name}`;
+  const states = members.map(({ group, name, nodeId }) => ({
+    group,
+    name,
+    nodeId: nodeId ?? '',
+    kind: nodeId === undefined ? ('unhealthy' as const) : ('healthy' as const),
+  }));
+  for (const group of Map.groupBy(states, (member) => member.group).values()) {
+    const objection = objectionTo({ stops: group.filter(({ nodeId }) => nodeId === facts.docker?.nodeId) }, group);
+    // Waiting gives no majority to a group whose members share this machine, so it would never be upgraded.
+    if (objection?.kind === 'missing member')
+      return `it runs ${objection.member.name}, whose group lacks ${objection.other.name}`;
   }
   return undefined;
 }

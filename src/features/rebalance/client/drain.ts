@@ -10,8 +10,8 @@ import {
 import { pollUntil } from '../../../base/index.js';
 import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { DRAIN_LABEL, movedFrom, MEMBER_OF_LABEL } from '../../../specs/labels.js';
-import { membersWith, memberWords, missingBeside, type SwarmObjects } from '../../../specs/member-health.js';
-import { memberOf } from '../../../specs/members.js';
+import { memberWords, type SwarmObjects } from '../../../specs/member-health.js';
+import { awaitedByDrain } from '../../../specs/member-waits.js';
 import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
 import { leaderLacks } from '../../leader-abilities.js';
@@ -63,46 +63,49 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
   }
   const staying = live.filter(isRunnable);
   const serviceIds = [...new Set(staying.map(({ serviceId }) => serviceId))].filter((id) => id !== '');
-  const [replacements, waiting] = await Promise.all([
+  const [replacements, members, waiting] = await Promise.all([
     newestReplacements(connection, staying, serviceIds),
-    waitingServices(connection, staying, serviceIds),
+    waitingMembers(connection, nodeId),
+    waitingServices(connection, serviceIds),
   ]);
   const inProgress = replacements.filter(
     (task) => task.desiredState <= TaskState.RUNNING && taskState(task) <= TaskState.RUNNING,
   );
   const errors = new Set(replacements.map(({ status }) => status?.err ?? '').filter((err) => err !== ''));
   const kind = node?.spec?.annotations?.labels[DRAIN_LABEL] === undefined ? 'cancelled' : 'replacing';
-  return { kind, tasks: staying.length, beingReplaced: inProgress.length, reasons: [...waiting, ...errors] };
+  return {
+    kind,
+    tasks: staying.length,
+    beingReplaced: inProgress.length,
+    reasons: [...members, ...waiting, ...errors],
+  };
 }
 
 /** Why the drain moves no task of some replicated services now. */
-async function waitingServices(
-  connection: Connection,
-  staying: readonly Task[],
-  idPrefixes: string[],
-): Promise<readonly string[]> {
+async function waitingServices(connection: Connection, idPrefixes: string[]): Promise<readonly string[]> {
   if (idPrefixes.length === 0) return [];
   const { services } = await connection.control.listServices({ filters: { idPrefixes } }, connection.call);
-  const swarm = services.some((service) => memberOf(service) !== undefined) ? await listMembers(connection) : undefined;
   return services.flatMap((service) => {
-    const members = swarm === undefined ? [] : membersWith(service, swarm);
-    const [missing] = staying.flatMap((task) => missingBeside(task, members) ?? []);
-    if (missing !== undefined) return `${nameOf(service)} waits for ${memberWords(missing)}`;
     const reason = service.spec?.mode.case === 'replicated' ? whyTasksWait(service) : undefined;
     return reason === undefined ? [] : `${service.spec?.annotations?.name} stays because ${reason}`;
   });
 }
 
-/** Reads the objects from which the health of all replicated groups is computed. */
-async function listMembers({ control, call }: Connection): Promise<SwarmObjects> {
+/** For whom the node's members of replicated groups wait. A member that is down has no task there. */
+async function waitingMembers({ control, call }: Connection, nodeId: string): Promise<readonly string[]> {
   const { services } = await control.listServices({ filters: { labels: { [MEMBER_OF_LABEL]: '' } } }, call);
+  if (services.length === 0) return [];
   const { tasks } = await control.listTasks({ filters: { serviceIds: services.map(({ id }) => id) } }, call);
   const { nodes } = await control.listNodes({}, call);
-  return {
+  const swarm: SwarmObjects = {
     services: () => services,
     tasksOf: (id) => tasks.filter(({ serviceId }) => serviceId === id),
     nodes: () => nodes,
   };
+  return services.flatMap((service) => {
+    const missing = awaitedByDrain(service, nodeId, swarm);
+    return missing === undefined ? [] : `${nameOf(service)} waits for ${memberWords(missing)}`;
+  });
 }
 
 /** The newest replacement of each task that has any. It may have failed. */

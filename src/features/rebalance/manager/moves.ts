@@ -14,7 +14,8 @@ import {
 } from '../../../api/index.js';
 import { monotonicAt, newId, type Instant, type Logger, type Pace, type Random } from '../../../base/index.js';
 import { DRAIN_LABEL, isDrainingSafely, isPreviewTask, movedFrom } from '../../../specs/labels.js';
-import { membersWith, missingBeside, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { awaitedByDrain } from '../../../specs/member-waits.js';
 import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
@@ -185,7 +186,7 @@ export class Moves {
       canSpareOne:
         old === undefined ||
         taskState(old) !== TaskState.RUNNING ||
-        (service !== undefined && this.#canSpareOne(tx, service) && !awaitsMembers(tx, old)),
+        (service !== undefined && this.#canSpareOne(tx, service) && !awaitsMembers(tx, service, old.nodeId)),
       isLate: now.monotonicMs >= giveUpAtMs(known),
     });
     switch (step) {
@@ -230,7 +231,8 @@ export class Moves {
     }
     const staying = tx.find('task', by.node(nodeId)).filter((task) => isToLeave(tx, task));
     const moving = staying.filter((task) => !stopsWithNode(tx, task));
-    if (staying.some((task) => awaitsMembers(tx, task))) this.#awaitsMembers = true;
+    // A member that has crashed has no task on the node for a moment, so its service is asked.
+    if (tx.find('service', by.all()).some((service) => awaitsMembers(tx, service, nodeId))) this.#awaitsMembers = true;
     else if (moving.length === 0) tx.update('node', withoutLabel(node, NodeSpec_Availability.DRAIN));
     return moving.filter((task) => !this.#leaving.has(task.id));
   }
@@ -281,9 +283,8 @@ function stopsWithNode(tx: ReadTransaction, task: Task): boolean {
   return service?.spec?.mode.case === 'replicated' && stopsInPlace(service, task, objectsIn(tx));
 }
 
-function awaitsMembers(tx: ReadTransaction, task: Task): boolean {
-  const service = tx.get('service', task.serviceId);
-  return service !== undefined && missingBeside(task, membersWith(service, objectsIn(tx))) !== undefined;
+function awaitsMembers(tx: ReadTransaction, service: Service, nodeId: string): boolean {
+  return awaitedByDrain(service, nodeId, objectsIn(tx)) !== undefined;
 }
 
 function isLost(node: Node | undefined): boolean {

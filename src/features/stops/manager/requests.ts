@@ -7,6 +7,7 @@ import {
   StopPhase,
   type Service,
   type StackServicesRequest,
+  type Task,
 } from '../../../api/index.js';
 import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
@@ -39,8 +40,10 @@ export function planVerb(tx: ReadTransaction, verb: Verb, { stack, serviceIds }:
   });
   const { services, notes } = selectServices(verb, all, named);
   if (verb !== 'start') checkManagers(tx, verb);
-  const risks = verb === 'start' ? [] : services.flatMap((service) => failedUpdateRisk(tx, service, stack) ?? []);
+  const risks: string[] =
+    verb === 'start' ? [] : services.flatMap((service) => failedUpdateRisk(tx, service, stack) ?? []);
   if (verb === 'restart' && risks[0] !== undefined) throw refusal(`nothing was restarted: ${risks[0]}`);
+  if (verb === 'stop') risks.push(...services.flatMap((service) => waitingMemberRisk(tx, service, stack) ?? []));
   const jobs = verb === 'stop' ? unfinishedJobs(tx, named.length === 0 ? all : services) : [];
   const rolling = services.filter((one) => verb === 'restart' && memberOf(one) !== undefined && !hasStopPhase(one));
   return {
@@ -72,6 +75,14 @@ function failedUpdateRisk(tx: ReadTransaction, service: Service, stack: string):
   const running = tx.find('task', by.service(service.id)).filter(isUp);
   if (running.every(({ spec }) => sameProgram(service.spec?.task, spec))) return undefined;
   return `${nameOf(service)} would start with the version whose update has failed: deploy a correction, or run swarmctl stack rollback ${stack}`;
+}
+
+/** Warns that a member of a replicated group does not come back in the version that it keeps while its update waits. */
+function waitingMemberRisk(tx: ReadTransaction, service: Service, stack: string): string | undefined {
+  const waits = (task: Task): boolean =>
+    isLive(task) && task.wasHealthy === true && !sameProgram(service.spec?.task, task.spec);
+  if (isPaused(service) || !tx.find('task', by.service(service.id)).some(waits)) return undefined;
+  return `${nameOf(service)} would start with the new version, although its update waits for another member: if that version fails, run swarmctl stack rollback ${stack}`;
 }
 
 /** The names of the jobs among these services, and of their runs and one-off commands, that have not ended. */

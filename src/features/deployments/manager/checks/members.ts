@@ -1,6 +1,6 @@
 import { hasHealthCheck, type Service } from '../../../../api/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
-import { fellowMembers, memberCount, memberOf } from '../../../../specs/members.js';
+import { fellowMembers, isScaledToZero, memberCount, memberOf } from '../../../../specs/members.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
 /**
@@ -8,11 +8,11 @@ import { writtenServices, type Change, type Problem } from './change.js';
  * or a member without a health check. It warns only when a service joins the group or the group's size changes.
  */
 export function weakGroups(change: Change): readonly Problem[] {
-  return writtenServices(change).flatMap(({ name, old, next }) => {
+  const problems = writtenServices(change).flatMap(({ name, old, next }) => {
     const group = memberOf(next);
     const size = sizeOf(next, change.after);
     const isAsBefore = old !== undefined && memberOf(old) === group && sizeOf(old, change.before) === size;
-    if (group === undefined || isAsBefore) return [];
+    if (group === undefined || isAsBefore || isScaledToZero(next)) return [];
     const texts = [
       size === 1 && `${name} is the only member of ${group}: give the others the same label ${MEMBER_OF_LABEL}`,
       size === 2 && `${group} has two members, so it loses its majority with either of them: add a third`,
@@ -22,6 +22,20 @@ export function weakGroups(change: Change): readonly Problem[] {
         `${name} has no health check, so an update cannot tell when it has rejoined ${group}: add one`,
     ];
     return texts.filter((text) => text !== false).map((text) => ({ service: name, text }));
+  });
+  return [...problems, ...membersScaledToZero(change)];
+}
+
+/** Warns that a member which is scaled to 0 still counts, unless all others are scaled to 0 too. */
+function membersScaledToZero(change: Change): readonly Problem[] {
+  return writtenServices(change).flatMap(({ name, old, next }) => {
+    const isNews =
+      isScaledToZero(next) && (old === undefined || !isScaledToZero(old) || memberOf(old) !== memberOf(next));
+    if (!isNews || fellowMembers(next, change.after).every(isScaledToZero)) return [];
+    const text =
+      `${name} stays a member of ${memberOf(next)} at 0 replicas, so updates and drains of the others wait for it: ` +
+      `to shrink the group, remove the service or its label ${MEMBER_OF_LABEL}`;
+    return { service: name, text };
   });
 }
 

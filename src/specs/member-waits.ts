@@ -1,0 +1,132 @@
+// For which member an update or a safe drain waits. Both describe their next step to the rule in `member-rule.ts`.
+import {
+  effectiveUpdate,
+  hasHealthCheck,
+  isPaused,
+  isRunnable,
+  msFromDuration,
+  msFromTimestamp,
+  statusMs,
+  TaskState,
+  taskState,
+  UpdateStatus_UpdateState,
+  type Service,
+  type Task,
+} from '../api/index.js';
+import { isFailing, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
+import { objectionTo, type Trial } from './member-rule.js';
+import { sharesChange } from './member-versions.js';
+import { memberOf } from './members.js';
+import { THRESHOLDS, uptimeMs } from './replicas.js';
+import { sameProgram } from './task-dirty.js';
+
+/** For this long, an update of a broken group counts as its repair. */
+const REPAIR_MS = 10 * 60_000;
+
+const ROLLBACKS = new Set([
+  UpdateStatus_UpdateState.ROLLBACK_STARTED,
+  UpdateStatus_UpdateState.ROLLBACK_PAUSED,
+  UpdateStatus_UpdateState.ROLLBACK_COMPLETED,
+]);
+
+/** The member for which the service's update has to wait before it replaces the task. */
+export function awaitedMember(
+  service: Service,
+  task: Task,
+  swarm: SwarmObjects,
+  nowMs: number,
+): AwaitedMember | undefined {
+  const members = membersWith(service, swarm).map((one) => ({ ...one, isFailing: isFailing(one.replica, nowMs) }));
+  const own = members.find((member) => member.service.id === service.id && member.slot === task.slot);
+  if (own === undefined) return undefined;
+  const isNew = ({ spec }: Task): boolean => sameProgram(service.spec?.task, spec);
+  const goesBack = own.replica?.tasks.some((old) => old.wasHealthy === true && isNew(old) && !isNew(task)) === true;
+  const mayHaveFailed = !goesBack && !isRolledBack(service);
+  const update = {
+    wasHealthy: task.wasHealthy === true,
+    isRecent: Math.abs(nowMs - msFromTimestamp(service.updateStatus?.startedAt)) < REPAIR_MS,
+    goesBack,
+    trialOn: (other: Member): Trial =>
+      mayHaveFailed && hasGivenUp(other, service, task) ? 'failed' : trialOn(other, service, task, nowMs),
+    isFresh: (other: Member) => isFresh(other, nowMs),
+  };
+  const objection = objectionTo<Member>({ stops: [own], update }, members);
+  if (objection?.kind !== 'missing member') return undefined;
+  const trial = update.trialOn(objection.other);
+  return {
+    ...objection.other,
+    hasNewVersion: trial === 'unproven' || trial === 'failed',
+    hasFailed: trial === 'failed',
+  };
+}
+
+/** The member for which the service's update waits now, with a new task that is prepared. */
+export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: number): AwaitedMember | undefined {
+  if (memberOf(service) === undefined) return undefined;
+  const tasks = swarm.tasksOf(service.id).filter(isRunnable);
+  const standby = tasks.find((task) => task.standby !== undefined && taskState(task) === TaskState.READY);
+  const incumbent = tasks.find(({ id }) => id === standby?.standby?.taskId);
+  return incumbent && awaitedMember(service, incumbent, swarm, nowMs);
+}
+
+/** The member for which a safe drain has to wait before it stops the service's member on the node, or lets it move. */
+export function awaitedByDrain(service: Service, nodeId: string, swarm: SwarmObjects): Member | undefined {
+  const members = membersWith(service, swarm);
+  const here = members.filter((member) => member.nodeId === nodeId && member.kind !== 'stopped');
+  // Members that share the node move away one at a time.
+  const objections = here
+    .filter((member) => member.service.id === service.id)
+    .map((member) => objectionTo({ stops: [member], staysStopped: here.length === 1 }, members));
+  return objections.find((objection) => objection?.kind === 'missing member')?.other;
+}
+
+/** What another member tells about the version that the service's update brings to the task. */
+function trialOn(other: Member, service: Service, task: Task, nowMs: number): Trial {
+  const { replica, service: otherService } = other;
+  if (replica === undefined) return 'none';
+  const update = { before: task.spec, after: service.spec?.task };
+  const current = otherService.spec?.task;
+  const isCurrent = ({ spec }: Task): boolean => sameProgram(current, spec);
+  if (!replica.live.every(isCurrent)) return 'pending';
+  if (otherService.id === service.id && isPaused(service)) return 'failed';
+  if (!sharesChange(update, { before: otherService.previousSpec?.task, after: current })) return 'none';
+  if (other.kind === 'healthy') return isFresh(other, nowMs) ? 'unproven' : 'passed';
+  if (other.kind !== 'without node') return 'unproven';
+  // A task keeps its last state while its node is down.
+  const last = replica.tasks.find((old) => hasStarted(old) && isCurrent(old));
+  if (last === undefined) return 'none';
+  return taskState(last) === TaskState.RUNNING ? 'passed' : 'unproven';
+}
+
+/** Whether another member has tried the same version while this update waited, and has been rolled back. */
+function hasGivenUp(other: Member, service: Service, task: Task): boolean {
+  if (!isRolledBack(other.service)) return false;
+  const update = { before: task.spec, after: service.spec?.task };
+  const current = other.service.spec?.task;
+  const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
+  return (other.replica?.tasks ?? [])
+    .filter((old) => hasStarted(old) && !sameProgram(current, old.spec) && statusMs(old) >= sinceMs)
+    .some(({ spec }) => sharesChange(update, { before: current, after: spec }));
+}
+
+function isRolledBack({ updateStatus }: Service): boolean {
+  return updateStatus !== undefined && ROLLBACKS.has(updateStatus.state);
+}
+
+/**
+ * Whether the pause after its update still lasts. Without a health check, a task must first run for a moment. After a
+ * crash in this version it must run longer, or a version that crashes again and again would pass between two crashes.
+ */
+function isFresh(member: Member, nowMs: number): boolean {
+  if (member.kind !== 'healthy') return false;
+  const { service, task, replica } = member;
+  const delayMs = msFromDuration(effectiveUpdate(service.spec?.update).delay) ?? 0;
+  const steadyMs = hasHealthCheck(task.spec) ? 0 : THRESHOLDS.deployment.steadyMs;
+  const afterCrashMs = isFailing(replica, nowMs) ? THRESHOLDS.revision.steadyMs : 0;
+  return uptimeMs(task, nowMs) < Math.max(delayMs, steadyMs, afterCrashMs);
+}
+
+/** A task that only stood by, or whose image was missing, has tried nothing. */
+function hasStarted(task: Task): boolean {
+  return task.standby === undefined && taskState(task) >= TaskState.STARTING && task.nodeId !== '';
+}
