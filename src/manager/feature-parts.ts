@@ -108,7 +108,12 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
   const baseOf = (feature: FeatureName) => ({ store, clock, random, log: featureLog(deps.supervisor, feature, log) });
   const logins = new LoginKeeper({ ...deps, ...baseOf('logins') });
   const automation = new Automation(baseOf('automation'), judgeEntry);
-  const planning = createPlanning({ ...deps, automation, networkProblemsOf });
+  const planning = createPlanning({
+    ...deps,
+    automation,
+    networkProblemsOf,
+    risksOnNodes: (change, signal) => data.slotVolumes.warnings(change, signal),
+  });
   const deployments = createDeployments({
     ...baseOf('deployments'),
     ...(secretDrivers && { secretDrivers }),
@@ -275,6 +280,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     logins,
     automation,
     planning,
+    slotVolumes: data.slotVolumes,
     usage,
     paths,
     ports,

@@ -144,7 +144,11 @@ function certificateDeps({ crypto, https, security }: ServicesDeps) {
   return { crypto, ...(https === undefined ? {} : { external: { https, identity: security } }) };
 }
 
-function createControl(deps: ServicesDeps, allocator: Allocator, { planning, automation }: Features): BoundService {
+function createControl(
+  deps: ServicesDeps,
+  allocator: Allocator,
+  { planning, automation, slotVolumes }: Features,
+): BoundService {
   const { store, clock, random, log, security, group, checkTemplate } = deps;
   const desiredRoot = new DesiredRoot({ clock, random, log, ...certificateDeps(deps) });
   const { clusterId } = security.peer;
@@ -162,6 +166,7 @@ function createControl(deps: ServicesDeps, allocator: Allocator, { planning, aut
     raft: group,
     checkTemplate,
     plan: (change, signal) => planning.explain.planText(change, signal),
+    recordSlotVolumes: (change, signal) => slotVolumes.record(change, signal),
     automation,
     addressUsage: (networkId) => allocator.usageOf(networkId),
     ...secretDriversOf(deps),

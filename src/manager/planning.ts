@@ -21,6 +21,7 @@ export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
   /** Checks the labels for automation, as for a real change. */
   readonly automation?: Automation;
   readonly supervisor?: Supervisor | undefined;
+  readonly risksOnNodes?: ExplainDeps['risksOnNodes'];
   readonly networkProblemsOf?: ExplainDeps['networkProblemsOf'];
 }
 
@@ -51,6 +52,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
       ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     check: checkServiceRequest,
+    risksOnNodes: deps.risksOnNodes,
     needsForecast,
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),

@@ -1,9 +1,19 @@
 // No task starts on an empty or older copy of a volume, unless the user was told before which copy is left behind.
 import { describe, expect, it } from 'vitest';
 
-import { isOnNode, isRunnable, serviceNameOf } from '../../../src/api/index.js';
+import {
+  Control,
+  create as createMessage,
+  isOnNode,
+  isRunnable,
+  serviceNameOf,
+  ServiceSpecSchema,
+} from '../../../src/api/index.js';
+import { NEVER } from '../../../src/base/index.js';
 import { dataRecords, spreadRecords } from '../../../src/features/data/model/index.js';
 import { deploymentsOf } from '../../../src/features/stacks/model/index.js';
+import { createClient } from '../../../src/rpc/index.js';
+import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
 import { printed, type ComposeFile } from '../takeovers/project.js';
 import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
@@ -67,6 +77,21 @@ describe('volumes that exist without a record', () => {
     for (const node of ['w2', 'w3']) create(node, 'shop_kv-3');
     expect(await run('service scale shop_kv=3')).toContain('each have a volume shop_kv-3');
     expect(places().slice(0, 2)).toEqual([first, first]);
+  });
+
+  it.each(NODES)('get the replica that any client adds, as docker service scale does: on %s', async (node) => {
+    const { swarm, deploy, places, create } = await start();
+    const { cluster } = swarm;
+    await deploy(kvFile({ replicas: 1 }, PER_SLOT));
+    create(node, 'shop_kv-2');
+    const channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
+    const [service] = cluster.view((tx) => tx.find('service', by.name('shop_kv')));
+    const { mode } = createMessage(ServiceSpecSchema, { mode: { case: 'replicated', value: { replicas: 2n } } });
+    const spec = service?.spec && { ...service.spec, mode };
+    const request = { serviceId: service?.id ?? '', serviceVersion: service?.meta?.version, spec };
+    await cluster.wait(createClient(Control, channel).updateService(request, { signal: NEVER }));
+    await cluster.step(5_000);
+    expect(places()[1]).toBe(node);
   });
 
   it('get the replica that a deployment adds to a service that is not spread', async () => {
@@ -292,6 +317,33 @@ describe('another name', () => {
     expect(await deploy(uploadsFile(), 'store')).not.toContain('warning');
   });
 
+  it('for a stack names the copy of each replica that was spread', async () => {
+    const { deploy, run, places, swarm } = await start();
+    await deploy(spread(1));
+    await deploy(spread(2));
+    const nodes = places();
+    for (const node of nodes) swarm.files(node, 'shop_kv')?.push(`row on ${node}`);
+    await run('stack rm shop');
+    const said = await deploy(spread(2), 'store', '--plan');
+    for (const node of nodes) expect(said).toContain(`warning: shop_kv on ${node} `);
+  });
+
+  it.each([
+    ['names the folder of another checkout', true],
+    ['says nothing of a folder that was renamed too', false],
+  ])('for a stack %s', async (_, isKept) => {
+    const { swarm, deploy, run } = await start();
+    await deploy(uploadsFile());
+    await run('stack rm shop');
+    if (!isKept) {
+      swarm.checkOut({ file: uploadsFile(), tracked: [] }, '/srv/shop');
+      swarm.machine('m1').executor.localVolumes.directories.delete('/srv/shop/uploads');
+    }
+    const file = swarm.checkOut({ file: uploadsFile(), tracked: ['uploads/logo'] }, '/srv/store');
+    const said = await run(`stack deploy store --plan --file ${file}`);
+    expect(said.includes('warning: shop_folder.uploads on m1 (the folder /srv/shop/uploads)')).toBe(isKept);
+  });
+
   it('for a stack serves no outdated directory, unless the file asks for it', async () => {
     const { swarm, line, deploy, run, places } = await start();
     await deploy(uploadsFile());
@@ -338,5 +390,53 @@ describe('a folder whose volume was removed', () => {
     expect(await run(`data assign ${VOLUME} --node m1 --yes`)).not.toContain('warning');
     await run('service scale shop_web=1');
     expect(places('shop_web')).toEqual(['m1']);
+  });
+});
+
+describe('stack rm', () => {
+  it('names the nodes that have the volumes, and counts the old copies', async () => {
+    const { deploy, run, places, swarm } = await start();
+    await deploy(spread(1));
+    await deploy(spread(2));
+    const nodes = places().sort();
+    await deploy(spread(1));
+    await swarm.cluster.step(10_000);
+    expect(await run('stack rm shop')).toContain(`kept volume shop_kv on ${nodes.join(', ')} `);
+    await run(`data move shop_kv --to ${NODES.find((node) => !nodes.includes(node))}`);
+    expect(await run('stack rm shop')).toContain('kept 1 old copy; see swarmctl data ls');
+  });
+
+  it('keeps no volume that its node no longer has', async () => {
+    const { deploy, run, places, swarm } = await start();
+    await deploy(kvFile());
+    const [node = ''] = places();
+    swarm.machine(node).executor.localVolumes.volumes.delete('shop_kv');
+    expect(await run('stack rm shop')).not.toContain('kept');
+  });
+
+  it('warns of an outdated directory, also while a node is down', async () => {
+    const { deploy, run, swarm } = await start();
+    await deploy(uploadsFile());
+    await run('data move shop_folder.uploads --to w2');
+    swarm.cluster.crash(swarm.machine('w2'), 'machine');
+    await swarm.cluster.step(60_000);
+    expect(await run('stack rm shop')).toContain('warning: /srv/shop/uploads on m1 is outdated');
+  });
+});
+
+describe('the finding data-left-behind', () => {
+  it('is not raised by the source of a move, after that node has joined again', async () => {
+    const { deploy, run, swarm } = await start();
+    await deploy(kvFile({ placement: { constraints: ['node.role==worker'] } }));
+    await run('data assign shop_kv --node w2 --yes');
+    await swarm.cluster.step(10_000);
+    await run('data move shop_kv --to w3 --replace');
+    await run('node rm w2 --force');
+    const machine = swarm.machine('w2');
+    swarm.cluster.crash(machine, 'machine');
+    machine.wipe();
+    swarm.cluster.start(machine);
+    await swarm.cluster.step(30_000);
+    expect((await swarm.run('cluster doctor --verbose')).text).not.toContain('has left shop_kv behind');
   });
 });

@@ -25,7 +25,6 @@ import {
 } from '../../../base/index.js';
 import { skippedBy } from '../../../features/jobs/client/cron.js';
 import { checkOneServer } from '../../../features/data/client/second-server.js';
-import { findSlotVolumes } from '../../../features/data/client/slot-volumes.js';
 import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { checkServiceChange } from '../../../features/deployments/client/service-checks.js';
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
@@ -281,12 +280,10 @@ async function send(
   await checkLeaderKnowsAuth(session, spec);
   const verdict = await checkServiceChange(session, { serviceId: service.id, spec });
   const switches = await rollbackWarnings(session, spec, service);
-  const slotVolumes = await findSlotVolumes(session, service, spec);
   await consent.require(`Update ${nameOf(service)}?`, {
     ...verdict,
-    risks: [...effects, ...verdict.risks, ...switches, ...slotVolumes.warnings],
+    risks: [...effects, ...verdict.risks, ...switches],
   });
-  await slotVolumes.assign();
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
   return (await session.control.updateService(request, session.call)).service;
 }

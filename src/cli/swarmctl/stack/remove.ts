@@ -1,14 +1,12 @@
 import { shownNodeName } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, listOf, oneLine, shellWord, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
-import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
 import {
   RemovalsRefused,
   removeStack,
   type KeptVolume,
   type RemovalEvent,
 } from '../../../features/deployments/client/index.js';
-import { folderOfVolume } from '../../../features/folders/model/folder-names.js';
 import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { nodeNames, type Names } from '../names.js';
 import type { Advice } from '../render/report.js';
@@ -17,36 +15,35 @@ import type { Session } from '../session.js';
 /** What a removal has done, and what it leaves behind. */
 interface Removed {
   readonly lines: readonly string[];
-  /** Whether `--volumes` would find something to delete. */
-  readonly keepsData: boolean;
+  readonly kept: readonly KeptVolume[];
 }
 
 /** Removes a stack, and ends with what it leaves behind. */
 export async function removeKeepingData(session: Session, stack: string): Promise<void> {
-  const { lines, keepsData } = await removeAndShow(session, stack);
+  const { lines, kept } = await removeAndShow(session, stack);
+  for (const warning of outdatedDirectoryWarnings(stack, kept)) session.report.warn(warning);
   const deletion = { text: 'to delete its data too', command: commandLine(argv`swarmctl stack rm --volumes ${stack}`) };
-  const next = [...(keepsData ? [deletion] : []), ...(await adviseWayBack(session, stack))];
+  const next = [...(kept.some(isPlain) ? [deletion] : []), ...(await adviseWayBack(session, stack))];
   await session.report.result(lines.join('\n'), { next, isOutput: true });
 }
 
-/** After a plain removal. Only admins can ask for a plan, and only a current leader has one. */
+/** After a plain removal. Only a current leader knows whether the stack has taken over a Compose project. */
 async function adviseWayBack(session: Session, stack: string): Promise<readonly Advice[]> {
-  const advice: Advice[] = [];
-  try {
-    const adopted = await readAdopted(session, stack);
-    const hasFolders = (await recordedVolumes(session)).some(({ name }) => folderOfVolume(stack, name) !== undefined);
-    if (adopted !== undefined)
-      advice.push({ text: 'to go back to Compose with the current data, run', command: wayBack(stack) });
-    if (!hasFolders) return advice;
-    const { deliveries, hostname } = await session.handbacks.planHandback({ stack }, session.call);
-    for (const { volume, to } of deliveries.filter((one) => one.to.case === 'directory' && !one.isInPlace)) {
-      const remedy = `the current files are in volume ${volume}, and ${wayBack(stack)} brings them back`;
-      session.report.warn(`${to.value} on ${hostname} is outdated: ${remedy}`);
-    }
-  } catch (error) {
+  const adopted = await readAdopted(session, stack).catch((error: unknown) => {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
-  }
-  return advice;
+  });
+  if (adopted === undefined) return [];
+  return [{ text: 'to go back to Compose with the current data, run', command: wayBack(stack) }];
+}
+
+/** Compose would start on the directory from which a folder's files have moved away. */
+function outdatedDirectoryWarnings(stack: string, kept: readonly KeptVolume[]): readonly string[] {
+  return kept.filter(isPlain).flatMap(({ name, nodeIds, copies = [] }) => {
+    const remedy = `the current files are in volume ${name}, and ${wayBack(stack)} brings them back`;
+    return copies
+      .filter(({ directory, isOutdated }) => directory !== '' && isOutdated && nodeIds.length > 0)
+      .map(({ directory, hostname }) => `${directory} on ${hostname} is outdated: ${remedy}`);
+  });
 }
 
 export function wayBack(stack: string): string {
@@ -104,7 +101,7 @@ export async function removeAndShow(
       `kept the stored variables, which Compose does not read; to see them: ${env('ls --print')}; to delete them: ${env('rm --all')}`,
     );
   }
-  return { lines, keepsData: begun.kept?.some(isPlain) === true };
+  return { lines, kept: begun.kept ?? [] };
 }
 
 /** A local volume that nothing else uses. */
@@ -113,7 +110,8 @@ function isPlain(volume: KeptVolume): volume is KeptVolume & { kind: 'local' } {
 }
 
 /** The plain volumes of a node share a line. With `--verbose`, each has one that tells how to delete it by hand. */
-function keptLinesOf(session: Session, volumes: readonly KeptVolume[], names: Names): readonly string[] {
+function keptLinesOf(session: Session, all: readonly KeptVolume[], names: Names): readonly string[] {
+  const volumes = all.filter((volume) => volume.kind !== 'local' || volume.nodeIds.length > 0);
   const plain = session.report.isVerbose ? [] : volumes.filter(isPlain);
   const byNode = [...Map.groupBy(plain, (volume) => placeOf(volume, names))].map(
     ([where, own]) =>
@@ -123,11 +121,21 @@ function keptLinesOf(session: Session, volumes: readonly KeptVolume[], names: Na
       )} on ${where}`,
   );
   const others = volumes.filter((volume) => !plain.some((one) => one === volume));
-  return [...new Set([...byNode, ...others.map((volume) => keptLine(session, volume, names))])].map(oneLine).sort();
+  const lines = new Set([...byNode, ...others.map((volume) => keptLine(session, volume, names))]);
+  const old = all
+    .filter(isPlain)
+    .flatMap(({ copies = [] }) => copies.filter(({ isOutdated, directory }) => isOutdated && directory === ''));
+  const oldLine = `kept ${old.length} old ${old.length === 1 ? 'copy' : 'copies'}; see ${session.command} data ls`;
+  return [...[...lines].map(oneLine).sort(), ...(old.length === 0 ? [] : [oldLine])];
 }
 
-function placeOf({ hostname, nodeIds }: KeptVolume & { kind: 'local' }, names: Names): string {
-  return hostname ?? nodeIds.map((id) => names.get(id) ?? id).join(', ');
+function placeOf({ hostname, nodeIds, copies }: KeptVolume & { kind: 'local' }, names: Names): string {
+  // A node that was removed has only the name that the volume's record remembers.
+  const nameOf = (id: string) => names.get(id) ?? copies?.find(({ nodeId }) => nodeId === id)?.hostname ?? hostname;
+  return nodeIds
+    .map((id) => nameOf(id) ?? id)
+    .sort()
+    .join(', ');
 }
 
 function keptLine({ command }: Session, volume: KeptVolume, names: Names): string {

@@ -1,11 +1,12 @@
-import { create, DataCopySchema, DataLoss_Fate, type DataLoss } from '../../../api/index.js';
+import { create, DataCopySchema, DataLoss_Fate, type DataCopy, type DataLoss } from '../../../api/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { listCopies } from '../../data/client/copies.js';
 import { lossOf } from '../../data/model/index.js';
 import type { WithFolders } from '../model/folders.js';
 import { checkDirectories, newDirectories } from '../model/outdated-directories.js';
 import type { DeployTarget } from '../model/placement.js';
-import type { LeftVolume, Remarks } from '../model/remarks.js';
+import { isSamePlace, type ProjectDisk } from '../model/project-disk.js';
+import type { LeftVolume, NodePath, Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 
 /** Asks the nodes whether a directory that the deployment newly mounts is outdated, and refuses or reports that. */
@@ -29,21 +30,46 @@ export async function checkNewDirectories(
 
 /** Describes what is lost with the volumes that the deployment leaves behind. One that holds nothing is left out. */
 export async function lossesOf(
-  { connection }: Pick<ProjectDeps, 'connection'>,
+  { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
   left: readonly LeftVolume[],
-  { hostnames, records }: DeployTarget,
+  deployTarget: DeployTarget,
 ): Promise<readonly DataLoss[]> {
   if (left.length === 0) return [];
   const listed = await listCopies(connection, { volumes: [...new Set(left.map(({ volume }) => volume))] });
-  const losses = left.flatMap(({ volume, nodeId, outcome, remedy, isKeptIfBound = false }) => {
-    const hostname = hostnames.get(nodeId) ?? records.find((record) => record.volume === volume)?.hostname ?? nodeId;
-    // Nodes do not list an anonymous volume until the swarm has used it.
-    const mayBeUnlisted = listed === undefined || isAnonymousName(volume);
-    const copy =
-      listed?.copies.find((one) => one.name === volume && one.nodeId === nodeId) ??
-      (mayBeUnlisted ? create(DataCopySchema, { name: volume, hostname, content: 'files' }) : undefined);
-    if (isKeptIfBound && (listed === undefined || copy?.directory !== '')) return [];
-    return (copy && lossOf(copy, DataLoss_Fate.LEFT_BEHIND, outcome, { text: remedy, command: '' })) ?? [];
-  });
+  const losses = left.flatMap((one) =>
+    leftCopies(one, listed?.copies, deployTarget)
+      .filter((copy) => !isSucceeded(copy, one.successor, deployTarget, docker))
+      .flatMap((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, one.outcome, { text: one.remedy, command: '' }) ?? []),
+  );
   return [...new Map(losses.map((loss) => [`${loss.name} ${loss.hostname}`, loss])).values()];
+}
+
+/** @param listed undefined if the leader is too old to list copies. */
+function leftCopies(
+  { volume, nodeId, isLeftEverywhere = false, successor }: LeftVolume,
+  listed: readonly DataCopy[] | undefined,
+  { hostnames, records }: DeployTarget,
+): readonly DataCopy[] {
+  const found = (listed ?? []).filter(
+    (copy) =>
+      (copy.name === volume && copy.nodeId === nodeId) ||
+      (isLeftEverywhere && copy.volume === volume && !copy.isOutdated),
+  );
+  // Nodes do not list an anonymous volume until the swarm has used it.
+  const mayBeUnlisted = listed === undefined ? successor === undefined : isAnonymousName(volume);
+  if (found.length > 0 || !mayBeUnlisted) return found;
+  const hostname = hostnames.get(nodeId) ?? records.find((record) => record.volume === volume)?.hostname ?? nodeId;
+  return [create(DataCopySchema, { name: volume, hostname, content: 'files' })];
+}
+
+/** Whether the services get the copy's directory. If that is gone from this machine, it was renamed with the project. */
+function isSucceeded(
+  { nodeId, directory }: DataCopy,
+  successor: NodePath | undefined,
+  deployTarget: DeployTarget,
+  disk: ProjectDisk,
+): boolean {
+  if (directory === '' || nodeId !== successor?.nodeId) return false;
+  if (deployTarget.isRemote === true || nodeId !== deployTarget.nodeId) return directory === successor.directory;
+  return !disk.exists(directory) || isSamePlace(disk, directory, successor.directory);
 }

@@ -25,7 +25,7 @@ import {
   recordedVolumesOf,
   type RecordedVolume,
 } from '../model/recorded-volumes.js';
-import type { Remarks } from '../model/remarks.js';
+import type { NodePath, Remarks } from '../model/remarks.js';
 import { swarmName } from '../model/swarm-names.js';
 import type { ProjectDeps } from './compose-cli.js';
 
@@ -85,9 +85,14 @@ export async function findData(
     const { copies = [] } = (await listCopies(connection, { volumes: [...claims.keys()] })) ?? {};
     checkNotOutdated(claims, copies, deployTarget, remarks);
   }
-  const isBound = (name: string): boolean =>
-    bound.some(({ volume }) => volume === name) || holders.of(name).some((id) => holders.on(id, name)?.device);
-  noteFormerVolumes(project, deployTarget, isBound, remarks);
+  const directoryOf = (name: string): NodePath | undefined => {
+    const planned = bound.find(({ volume }) => volume === name)?.directory;
+    return holders
+      .of(name)
+      .map((nodeId) => ({ nodeId, directory: planned ?? holders.on(nodeId, name)?.device ?? '' }))
+      .find(({ directory }) => directory !== '');
+  };
+  noteFormerVolumes(project, deployTarget, directoryOf, remarks);
   if (isAdmin) checkExpected(expected, deployTarget, holders, remarks);
   const nodeOf = (name: string) =>
     claims.get(name) ?? deployTarget.records.find(({ volume }) => volume === name && volumes.includes(name))?.nodeId;

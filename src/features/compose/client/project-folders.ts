@@ -1,10 +1,12 @@
 import { Code, isSwarmError, refusal } from '../../../base/index.js';
+import { listCopies } from '../../data/client/copies.js';
 import { DIRECTORY_LABEL } from '../../data/model/index.js';
 import { checkFoldersUnused } from '../model/as-preview.js';
 import type { Checkout } from '../model/checkout.js';
 import { bindsOf, containersOfStack, knownFolders, type FolderFacts } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
+import { formerFolderVolumes } from '../model/former-names.js';
 import { withLinkedNames } from '../model/linked-folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf, isWithin } from '../model/mounts.js';
@@ -43,7 +45,10 @@ export async function readFolders(
   if (deployTarget.isPreview === true && engine !== undefined && deps.manager.context === undefined)
     checkFoldersUnused(bindsOf(project, facts), engine, remarks);
   const checkout = await openCheckout(connection, project, { ...facts, disk: docker });
-  const folders = withFolders(project, { ...facts, checkout, engine, mayBindFolders }, remarks);
+  const folderPaths = deployTarget.isRemote === true ? bindsOf(project, facts).map(({ path }) => path) : [];
+  const volumes = formerFolderVolumes(folderPaths, deployTarget);
+  const formerCopies = volumes.length === 0 ? [] : (await listCopies(connection, { volumes }))?.copies;
+  const folders = withFolders(project, { ...facts, checkout, engine, mayBindFolders, formerCopies }, remarks);
   return { ...folders, relativePaths, checkout };
 }
 

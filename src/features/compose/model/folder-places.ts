@@ -61,9 +61,9 @@ export function resolveNodeDirectory(
   if (evidence !== undefined) {
     const path = writtenPath(root.path);
     // If a removed stack has had the folder, its volume has the current files, even if they have left the directory.
-    const former = formerFolderVolume(root.path, deployTarget);
-    const setting =
-      former === undefined ? settingText(path, 'from', evidence.directory) : settingText(path, 'name', former);
+    const former = formerFolderVolume({ ...evidence, path: root.path }, deployTarget, facts.formerCopies);
+    const { directory = posix.join('/PROJECT', root.path) } = evidence;
+    const setting = former === undefined ? settingText(path, 'from', directory) : settingText(path, 'name', former);
     const remedy = `to continue with them, write ${setting}; to leave them, write "from: ${HERE}"`;
     remarks.refuse(
       root.binds[0]?.key ?? path,
@@ -141,13 +141,13 @@ function directoryIn(containers: readonly ComposeContainer[], { binds, source }:
 
 /**
  * Looks for a sign that a node already has data of the root, such as a container of Compose that mounts it. Returns
- * that sign as text, and a guess at the directory, which the user must confirm with `from`.
+ * that sign as text, and the directory if the sign shows it. The user must confirm that with `from`.
  */
 function evidenceOfData(
   project: Project,
-  { binds, source, path }: Root,
+  { binds, source }: Root,
   { deployTarget, engine }: FolderFacts,
-): Readonly<Record<'cause' | 'directory', string>> | undefined {
+): { readonly cause: string; readonly directory: string | undefined } | undefined {
   const names: readonly unknown[] = [project.name, posix.basename(deployTarget.directory).toLowerCase()];
   const cause = `docker compose has run this project on ${deployTarget.hostnames.get(projectNodeIdOf(deployTarget))}`;
   const { containers, volumes } = deployTarget.inventory?.find(
@@ -168,5 +168,5 @@ function evidenceOfData(
   }
   const hasVolumes = volumes.some((one) => names.includes(one.project));
   const isFirst = containersOfStack(project.name, deployTarget).length === 0;
-  return hasVolumes && isFirst ? { cause, directory: posix.join('/PROJECT', path) } : undefined;
+  return hasVolumes && isFirst ? { cause, directory: undefined } : undefined;
 }

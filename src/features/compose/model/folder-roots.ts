@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { containerOfSpec, stackOf, type ContainerSpec } from '../../../api/index.js';
+import { containerOfSpec, stackOf, type ContainerSpec, type DataCopy } from '../../../api/index.js';
 import { folderOfAnyStack, folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
 import { sourceOfPath, type FolderSettings, type ProjectLocation } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
@@ -23,6 +23,8 @@ export interface FolderFacts extends ProjectPaths, FileFacts {
    * `--print`.
    */
   readonly mayBindFolders: boolean;
+  /** The copies of the volumes that removed stacks have had for these folders, if the leader has listed them. */
+  readonly formerCopies?: readonly DataCopy[] | undefined;
 }
 
 /** A bind mount of one of the project's paths. */

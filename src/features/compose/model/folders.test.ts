@@ -4,7 +4,16 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { create, DataRecordSchema, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
+import {
+  create,
+  CopyStanding,
+  DataCopySchema,
+  DataRecordSchema,
+  Mount_Type,
+  NodeRole,
+  NodeSchema,
+  ServiceSchema,
+} from '../../../api/index.js';
 import { needsProgram } from '../../../base/needs.test-helper.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
@@ -45,10 +54,11 @@ interface Trial {
   readonly settings?: unknown;
   readonly deployTarget?: Partial<DeployTarget>;
   readonly engine?: Partial<FolderFacts['engine']>;
+  readonly formerCopies?: FolderFacts['formerCopies'];
 }
 
 /** Translates a fresh checkout, by default through a context. */
-function tried({ mounts, files = {}, tracked, settings, deployTarget: given, engine }: Trial) {
+function tried({ mounts, files = {}, tracked, settings, deployTarget: given, engine, formerCopies }: Trial) {
   const directory = mkdtempSync(`${base}/`);
   for (const [path, content] of Object.entries(files)) {
     mkdirSync(dirname(`${directory}/${path}`), { recursive: true });
@@ -84,7 +94,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
   facts.settings = withLinkedNames(written, facts, remarks);
   const { project, bound } = withFolders(
     written,
-    { ...facts, engine: { volumes: [], containers: [], ...engine } },
+    { ...facts, formerCopies, engine: { volumes: [], containers: [], ...engine } },
     remarks,
   );
   const shown = mapValues(project.services, ({ volumes = [] }) =>
@@ -285,6 +295,29 @@ describe('a folder that the manager has', () => {
       obstacles: '',
       bound: [],
     });
+  });
+
+  it.each([
+    ['was bound to it', ['/srv/data'], 'name: a_folder.data'],
+    ['was bound to it, beside one of another project', ['/srv/blog/data', '/srv/data'], 'name: b_folder.data'],
+    ['belongs to another project', ['/srv/blog/data'], 'from: /srv/data'],
+    ['was never bound', [''], 'name: a_folder.data'],
+    ['is gone', [undefined], 'from: /srv/data'],
+  ])('is found again after a rename, if the volume of a removed stack %s', (_, directories, setting) => {
+    const records = directories.map((_one, at) => {
+      const stack = at === 0 ? 'a' : 'b';
+      return create(DataRecordSchema, { stack, volume: `${stack}_folder.data` });
+    });
+    const formerCopies = records.flatMap(({ volume }, at) => {
+      const directory = directories[at];
+      if (directory === undefined) return [];
+      return [
+        create(DataCopySchema, { volume, name: volume, nodeId: 'n2', standing: CopyStanding.CURRENT }),
+        create(DataCopySchema, { volume, name: volume, nodeId: 'n1', directory, isOutdated: true }),
+      ];
+    });
+    const engine = { containers: [{ Labels, Mounts }] };
+    expect(tried({ mounts, engine, deployTarget: { records }, formerCopies }).obstacles).toContain(`{ ${setting} }`);
   });
 });
 

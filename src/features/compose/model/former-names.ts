@@ -1,11 +1,18 @@
 import { posix } from 'node:path';
-import { isSwarmImage, type DataRecord, type VolumeUse } from '../../../api/index.js';
-import { DATABASES, isPerSlot, slotOfVolume, VolumeUsers, withoutTag } from '../../data/model/index.js';
+import { isSwarmImage, type DataCopy, type DataRecord, type VolumeUse } from '../../../api/index.js';
+import {
+  DATABASES,
+  holdsLatestFiles,
+  isPerSlot,
+  slotOfVolume,
+  VolumeUsers,
+  withoutTag,
+} from '../../data/model/index.js';
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 import { settingText } from './folder-settings.js';
-import type { DeployTarget } from './placement.js';
+import { projectNodeIdOf, type DeployTarget } from './placement.js';
 import type { Project } from './project.js';
-import type { Remarks } from './remarks.js';
+import type { NodePath, Remarks } from './remarks.js';
 
 /** A volume that the project has had under another stack name. */
 export interface FormerVolume {
@@ -16,12 +23,12 @@ export interface FormerVolume {
 
 /**
  * Reports the volumes that the project leaves behind because its stack was renamed.
- * @param isBound whether the project's volume with this name is bound to a directory of a node, or will be.
+ * @param directoryOf the directory to which the project's volume with this name is bound, or will be.
  */
 export function noteFormerVolumes(
   project: Project,
   deployTarget: DeployTarget,
-  isBound: (volume: string) => boolean,
+  directoryOf: (volume: string) => NodePath | undefined,
   remarks: Remarks,
 ): void {
   const users = new VolumeUsers(deployTarget.services);
@@ -32,7 +39,7 @@ export function noteFormerVolumes(
     if (slotOfVolume(name, volume) !== undefined) continue;
     const outcome = `${project.name} starts without it`;
     const remedy = `if ${stack} was renamed, ${stepToKeep(project, { record, key })}`;
-    remarks.leave({ volume, nodeId, outcome, remedy, isKeptIfBound: isBound(name) });
+    remarks.leave({ volume, nodeId, outcome, remedy, isLeftEverywhere: true, successor: directoryOf(name) });
   }
 }
 
@@ -69,13 +76,37 @@ export function formerVolumesOf(
   });
 }
 
-/** The volume of another stack's folder with this path, if nothing uses it any more. */
-export function formerFolderVolume(path: string, { records, services }: DeployTarget): string | undefined {
+/** The volumes that nothing uses any more, and that folders with these paths have had in other stacks. */
+export function formerFolderVolumes(paths: readonly string[], { records, services }: DeployTarget): readonly string[] {
   const users = new VolumeUsers(services);
-  const isLeft = ({ stack, volume }: DataRecord): boolean =>
-    folderOfVolume(stack, volume)?.path === path && users.of(volume).length === 0;
-  const [only, ...others] = records.filter(isLeft);
-  return others.length === 0 ? only?.volume : undefined;
+  return records
+    .filter(({ stack, volume }) => paths.includes(folderOfVolume(stack, volume)?.path ?? ''))
+    .flatMap(({ volume }) => (users.of(volume).length === 0 ? volume : []));
+}
+
+/**
+ * The volume of a removed stack that has the current files of a folder. Undefined if there is none, or several.
+ * @param directory where the project's node has had the folder, if that is known.
+ * @param copies those of {@link formerFolderVolumes}. Undefined if the leader is too old to list them.
+ */
+export function formerFolderVolume(
+  { path, directory }: { readonly path: string; readonly directory: string | undefined },
+  deployTarget: DeployTarget,
+  copies: readonly DataCopy[] | undefined,
+): string | undefined {
+  const sole = (volumes: readonly string[]) => (volumes.length === 1 ? volumes[0] : undefined);
+  const candidates = formerFolderVolumes([path], deployTarget);
+  if (copies === undefined) return sole(candidates);
+  const existing = candidates.filter((volume) =>
+    copies.some((copy) => copy.volume === volume && holdsLatestFiles(copy)),
+  );
+  if (directory === undefined) return sole(existing);
+  const bindingsOf = (volume: string) => copies.filter((copy) => copy.volume === volume && copy.directory !== '');
+  const isThere = (copy: DataCopy): boolean =>
+    copy.nodeId === projectNodeIdOf(deployTarget) && copy.directory === directory;
+  const bound = existing.filter((volume) => bindingsOf(volume).some(isThere));
+  // A volume that was bound to another directory belongs to another project.
+  return sole(bound.length > 0 ? bound : existing.filter((volume) => bindingsOf(volume).length === 0));
 }
 
 /** Undefined for a volume that the old stack itself has replaced by another. */

@@ -1,7 +1,7 @@
 // When the volume of a folder moves to another node, the host's directory stays as it was. A stack that mounts that
 // directory later, as after it was renamed, would serve outdated files.
-import { CopyStanding, Mount_Type, type DataCopy } from '../../../api/index.js';
-import { VolumeUsers } from '../../data/model/index.js';
+import { Mount_Type, type DataCopy } from '../../../api/index.js';
+import { holdsLatestFiles, VolumeUsers } from '../../data/model/index.js';
 import { containersOfStack } from './folder-roots.js';
 import { settingText } from './folder-settings.js';
 import { hostPathsOf, isWithin } from './mounts.js';
@@ -57,7 +57,7 @@ export function checkDirectories(mounted: readonly MountedDirectory[], facts: Fa
   const users = new VolumeUsers(deployTarget.services);
   for (const outdated of copies.filter(({ directory, isOutdated }) => directory !== '' && isOutdated)) {
     const { volume } = outdated;
-    const current = copies.find((copy) => copy.volume === volume && holdsCurrentFiles(copy));
+    const current = copies.find((copy) => copy.volume === volume && holdsLatestFiles(copy));
     if (current === undefined) continue;
     for (const { directory, nodeId = outdated.nodeId, path, isChosen } of mounted) {
       const [own, old] = [realPath(directory), realPath(outdated.directory)];
@@ -78,8 +78,4 @@ export function checkDirectories(mounted: readonly MountedDirectory[], facts: Fa
       }
     }
   }
-}
-
-function holdsCurrentFiles({ name, volume, isOutdated, standing }: DataCopy): boolean {
-  return name === volume && !isOutdated && standing !== CopyStanding.CONTAINED;
 }

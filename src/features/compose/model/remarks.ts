@@ -73,6 +73,8 @@ export interface Note {
   readonly remedy?: string;
 }
 
+export type NodePath = Readonly<Record<'nodeId' | 'directory', string>>;
+
 /** A volume on a node that may have files which the deployed services will not get. */
 export interface LeftVolume {
   readonly volume: string;
@@ -80,8 +82,10 @@ export interface LeftVolume {
   /** What happens instead, such as "shop starts without it". */
   readonly outcome: string;
   readonly remedy: string;
-  /** Whether the services do get its files if those are in a directory of the host, and not in the volume itself. */
-  readonly isKeptIfBound?: boolean;
+  /** Whether the copies on other nodes are left too, as those of a spread service's replicas. */
+  readonly isLeftEverywhere?: boolean;
+  /** The directory that the services get instead. Nothing is left if the volume has its files there. */
+  readonly successor?: NodePath | undefined;
 }
 
 /** The kinds of notes that only describe how the swarm runs the project, and so are the same in every deployment. */

@@ -33,6 +33,7 @@ import { deleteOldCopy, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { recordAfterForgetting, planMove } from './rules.js';
+import { SlotVolumes } from './slot-volumes.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
 import { servicesRestartedWith } from './users.js';
@@ -47,6 +48,7 @@ const CONNECT_MS = 15_000;
 export class DataServer implements Component {
   /** Replaces the files of volumes, for the restores of backups. */
   readonly replacer: Replacer;
+  readonly slotVolumes: SlotVolumes;
   readonly #deps: DataDeps;
   readonly #claims = new VolumeClaims();
   readonly #listing: DataListing;
@@ -57,6 +59,7 @@ export class DataServer implements Component {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.#copies = new CopyFinder(this.#deps);
     this.replacer = new Replacer(this.#deps, this.#claims, this.#copies);
+    this.slotVolumes = new SlotVolumes(this.#deps, this.#copies);
     this.#listing = new DataListing(this.#deps);
   }
 

@@ -1,4 +1,5 @@
 import {
+  CopyCause,
   createdMs,
   isOnNode,
   isRunnable,
@@ -15,12 +16,14 @@ import { pinOf } from '../../../specs/data-pin.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   byLastUse,
+  copiesOf,
   copiesOn,
   DATA_LABEL,
   dataOfTask,
   dataRecord,
   dataRecords,
   homeName,
+  isAt,
   keepsImageVolumes,
   localVolumesOf,
   mountsLocalVolumes,
@@ -132,11 +135,9 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
   const [last, ...others] = byLastUse(tasks);
   const earlier = others.find(({ slot, nodeId }) => slot === last?.slot && nodeId !== last.nodeId);
   if (last === undefined || earlier === undefined) return undefined;
-  const volumes = localVolumesOf(earlier).filter((volume) => {
-    const record = dataRecord(tx, volume);
-    const isDecided = record !== undefined && [record.nodeId, ...record.earlierNodeIds].includes(earlier.nodeId);
-    return mountsVolume(service, volume) && !isDecided && !isDeclaredAs(tx, volume, 'memory');
-  });
+  const volumes = localVolumesOf(earlier).filter(
+    (volume) => mountsVolume(service, volume) && isLeftUnasked(tx, volume, earlier.nodeId),
+  );
   if (volumes.length === 0) return undefined;
   // No volume can be assigned to a removed node. If its machine joins again, it has another id.
   const isRemoved = tx.get('node', earlier.nodeId) === undefined;
@@ -154,6 +155,13 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
     sinceMs: createdMs(last),
     event: earlier.id,
   };
+}
+
+/** Whether the node has a copy of the volume that is not its home, and that no command has left there. */
+function isLeftUnasked(tx: ReadTransaction, volume: string, nodeId: string): boolean {
+  if (dataRecord(tx, volume)?.nodeId === nodeId || isDeclaredAs(tx, volume, 'memory')) return false;
+  const copy = copiesOf(tx, volume).find((one) => isAt(one, { name: volume, nodeId }));
+  return copy?.isOutdated === false && copy.departure?.cause !== CopyCause.SCALING;
 }
 
 function overlapFinding(tx: ReadTransaction, service: Service): ServiceFinding {

@@ -64,6 +64,11 @@ export function isIntactCurrent(
   return trouble === VolumeTrouble.NONE && (stampId === '' || (instance.stampId ?? stampId) === stampId);
 }
 
+/** Whether the copy has the volume's name, and files that no other copy has replaced. */
+export function holdsLatestFiles({ name, volume, isOutdated, standing }: DataCopy): boolean {
+  return name === volume && !isOutdated && standing !== CopyStanding.CONTAINED;
+}
+
 function describe(copy: FoundCopy, family: Family): KnownCopy {
   const { volume, record } = family;
   const { kind, name, nodeId, departure, isOutdated, former } = copy;

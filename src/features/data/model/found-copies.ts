@@ -7,6 +7,7 @@ import {
   type DataRecord,
   type Departure,
   type FormerCopy,
+  type Task,
 } from '../../../api/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -55,6 +56,9 @@ export function findCopies(
     ...(record === undefined ? [] : rememberedCopies(record)).filter(
       ({ nodeId }) => !answeredNodeIds.has(nodeId) && tx.get('node', nodeId) !== undefined,
     ),
+    ...copiesOfEarlierTasks(tx, volume, record).filter(
+      ({ nodeId }) => !answeredNodeIds.has(nodeId) && !currentNodeIds.has(nodeId),
+    ),
   ];
   const unseen = expected.filter(
     (copy, at) =>
@@ -84,11 +88,34 @@ function currentNodesOf(
 
 /** The node of the last task of each replica, so that a stopped service keeps its copies. */
 function lastNodesOfReplicas(tx: ReadTransaction, volume: string): readonly string[] {
-  const tasks = byLastUse(tasksOfVolume(tx, volume)).filter(
-    ({ desiredState, jobIteration }) => desiredState < TaskState.REMOVE && jobIteration === undefined,
-  );
+  const tasks = tasksOfReplicas(tx, volume);
   const replicas = Map.groupBy(tasks, ({ serviceId, slot, nodeId }) => `${serviceId} ${slot === 0n ? nodeId : slot}`);
   return [...replicas.values()].flatMap(([last]) => last?.nodeId ?? []);
+}
+
+/** The tasks that may have written to the volume, the last one first. */
+function tasksOfReplicas(tx: ReadTransaction, volume: string): readonly Task[] {
+  return byLastUse(tasksOfVolume(tx, volume)).filter(
+    ({ desiredState, jobIteration }) => desiredState < TaskState.REMOVE && jobIteration === undefined,
+  );
+}
+
+/** The copies on nodes where tasks have run, and of which the record says nothing. */
+function copiesOfEarlierTasks(
+  tx: ReadTransaction,
+  volume: string,
+  record: DataRecord | undefined,
+): readonly FoundCopy[] {
+  const known =
+    record === undefined
+      ? []
+      : [record.nodeId, ...record.earlierNodeIds, ...formerCopiesOf(record).map(({ nodeId }) => nodeId)];
+  // A record follows a node that joins again to its new id, so it says nothing of the removed one either.
+  const isUnknown = (id: string): boolean =>
+    record === undefined || (!known.includes(id) && tx.get('node', id) !== undefined);
+  return [...new Set(tasksOfReplicas(tx, volume).map(({ nodeId }) => nodeId))]
+    .filter(isUnknown)
+    .map((nodeId) => ({ ...currentCopy(volume, nodeId), departure: departure(CopyCause.UNKNOWN, undefined) }));
 }
 
 function currentCopy(name: string, nodeId: string): FoundCopy {

@@ -1,7 +1,24 @@
-import { containerOfSpec, Mount_Type, type DataVolume, type Service, type Task } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  CopyStanding,
+  Mount_Type,
+  type DataCopy,
+  type DataVolume,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
 import type { Connection } from '../../connection.js';
+import { listCopies } from '../../data/client/copies.js';
 import { recordedVolumes } from '../../data/client/node-volumes.js';
-import { byLastUse, localVolumesOf, mountsVolume, sourcesWith } from '../../data/model/index.js';
+import {
+  byLastUse,
+  holdsLatestFiles,
+  isPerSlot,
+  localVolumesOf,
+  mountsVolume,
+  sourcesWith,
+  volumePatterns,
+} from '../../data/model/index.js';
 
 /**
  * A volume whose data stay when its stack is removed. A `local` volume is on a node's disk, a `shared` one on storage
@@ -14,8 +31,10 @@ export type KeptVolume =
       readonly name: string;
       /** The node that holds the data. Undefined unless the swarm has recorded the volume's node. */
       readonly hostname: string | undefined;
-      /** The nodes on which the stack's tasks have mounted the volume. */
+      /** The nodes that have its latest files. */
       readonly nodeIds: readonly string[];
+      /** Its copies on all nodes. Undefined if the leader is too old to list them. */
+      readonly copies?: readonly DataCopy[] | undefined;
       /** The name of a service outside the stack that also mounts the volume. */
       readonly user: string | undefined;
     };
@@ -38,16 +57,26 @@ export async function keptVolumes(connection: Connection, removal: Removal): Pro
   // name.
   const isOwn = ({ name, services: users }: DataVolume): boolean =>
     services.some((service) => mountsVolume(service, name)) || (users.length === 0 && name.startsWith(`${stack}_`));
-  const local = new Set([...records.filter(isOwn).map(({ name }) => name), ...tasks.flatMap(localVolumesOf)]);
-  const kept = [...local].map(
-    (name): KeptVolume => ({
+  const known = new Set([...records.filter(isOwn).map(({ name }) => name), ...tasks.flatMap(localVolumesOf)]);
+  const volumes = [...known, ...services.flatMap(volumePatterns).filter(isPerSlot)];
+  const listed = volumes.length === 0 ? undefined : await listCopies(connection, { volumes });
+  const byVolume = listed && Map.groupBy(listed.copies, ({ volume }) => volume);
+  const kept = [...(byVolume?.keys() ?? known)].map((name): KeptVolume => {
+    const copies = byVolume?.get(name);
+    const record = records.find((one) => one.name === name);
+    // Under an older leader, only the record and the tasks tell where the files are.
+    const places =
+      copies?.filter((copy) => copy.standing === CopyStanding.CURRENT || holdsLatestFiles(copy)) ??
+      (record === undefined ? tasks.filter((task) => localVolumesOf(task).includes(name)) : [record]);
+    return {
       kind: 'local',
       name,
-      hostname: records.find((record) => record.name === name)?.hostname,
-      nodeIds: [...new Set(tasks.flatMap((task) => (localVolumesOf(task).includes(name) ? task.nodeId : [])))],
+      hostname: record?.hostname,
+      nodeIds: [...new Set(places.map(({ nodeId }) => nodeId))],
+      copies,
       user: others.find((service) => mountsVolume(service, name))?.spec?.annotations?.name,
-    }),
-  );
+    };
+  });
   return [...kept, ...services.flatMap(remoteVolumes)];
 }
 
