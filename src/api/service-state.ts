@@ -44,6 +44,9 @@ export const IMAGE_LABEL = 'com.docker.stack.image';
 /** A digest of what that image was built from. It lacks our prefix, under which older leaders refuse unknown labels. */
 export const INPUTS_LABEL = `${IMAGE_LABEL}.inputs`;
 
+/** Digests of single inputs of that build, from which a later plan tells which of them have changed. */
+export const INPUT_PARTS_LABEL = `${IMAGE_LABEL}.input-parts`;
+
 export function stackOf(spec: Pick<ServiceSpec, 'annotations'> | undefined): string | undefined {
   return spec?.annotations?.labels[NAMESPACE_LABEL];
 }

@@ -124,18 +124,18 @@ requires({ ...MACHINES, newestClients: true, ssh: true, registry: true })('build
     await appendFile(`${origin}/README`, 'two');
     await git('commit --quiet --all --message=second');
     await resetRunner();
-    await expectReplaced(['web']);
+    expect(await expectReplaced(['web'])).toContain('new image (its files have changed)');
   });
 
   step('follow an argument', async () => {
     await write(runner.checkout, { 'compose.yaml': projectFiles('goodbye')['compose.yaml'] ?? '' });
-    await expectReplaced(['db']);
+    expect(await expectReplaced(['db'])).toContain('new image (its build arguments have changed)');
     expect(await inDatabase('env')).toContain('G=goodbye');
   });
 
   step('follow the base image of an earlier stage', async () => {
     await pushBase('two');
-    await expectReplaced(['db']);
+    expect(await expectReplaced(['db'])).toContain('new image (its base image has changed)');
     expect(await inDatabase('cat /base')).toBe('two');
   });
 

@@ -180,6 +180,21 @@ describe('a deployment', () => {
     expect(await revisions()).toEqual(['good', 'failed', 'good', 'failed']);
   });
 
+  it('does not tell of the outage that its rollback has ended', async () => {
+    const { site, run, deploy, serve } = await begin();
+    // The front page needs no database.
+    site.status = () => 200;
+    await deploy();
+    await serve(300, { 200: 2 });
+    await deploy(WRONG);
+    expect(await serve(60, { 500: 2 })).toMatchObject([DOWN]);
+    const rollback = await run('stack rollback shop --yes');
+    expect(rollback).toMatchObject(ended(0, 'shop_web:80 answers 200'));
+    expect(rollback.err).not.toContain('answers 500');
+    // The counters still hold the failed requests.
+    expect((await run('proxy status')).out).toContain('it answers 500');
+  });
+
   it('is rolled back by the label, although the routed service has not changed', async () => {
     const { site, deploy, revisions, findings } = await begin();
     const labels = { 'com.swarmkit.stack.on-failure': 'rollback' };

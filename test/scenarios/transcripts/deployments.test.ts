@@ -1,4 +1,5 @@
 import { checkoutOf, CRASHING_TAG, HANGING_TAG, PROJECT, type Checkout } from '../takeovers/project.js';
+import { loseNode } from './shop.js';
 import { transcript, type Scene } from './transcript.js';
 
 interface Version {
@@ -118,6 +119,36 @@ transcript('deploy-many', async (scene) => {
   scene.checkOut(many('2'));
   await scene.run('stack deploy shop --plan');
   scene.checkOut(many('1', { placement: { constraints: ['node.labels.disk==ssd'] } }));
+  await scene.run('stack deploy shop --plan');
+});
+
+/** The members of a database, each with a volume of its own. */
+function members(count: number, tag: string, deploy: object = {}): Checkout {
+  const names = Array.from({ length: count }, (_, at) => `db${at + 1}`);
+  const member = (name: string) => ({
+    image: `member:${tag}`,
+    restart: 'always',
+    healthcheck: { test: ['CMD', 'true'] },
+    volumes: [{ type: 'volume' as const, source: name, target: '/data' }],
+    deploy: { labels: { 'com.swarmkit.member-of': 'db' }, ...deploy },
+  });
+  const services = Object.fromEntries(names.map((name) => [name, member(name)]));
+  return { file: { services, volumes: Object.fromEntries(names.map((name) => [name, {}])) }, tracked: [] };
+}
+
+transcript('deploy-members', async (scene) => {
+  const { cluster } = scene.swarm;
+  await deployed(scene, members(3, '1'));
+  scene.checkOut(members(3, '2'));
+  await scene.run('stack deploy shop --plan');
+  await loseNode(scene, 'w3');
+  await scene.run('stack deploy shop db1 --plan --verbose');
+  scene.say('It comes back while the deployment waits.');
+  const comeBack = () => cluster.start(scene.swarm.machine('w3'));
+  await scene.run('stack deploy shop --yes', { meanwhile: { after: /> db.*w3/, act: comeBack } });
+  await loseNode(scene, 'w3');
+  scene.say('No node has the label that the members now ask for.');
+  scene.checkOut(members(3, '2', { placement: { constraints: ['node.labels.disk==ssd'] } }));
   await scene.run('stack deploy shop --plan');
 });
 

@@ -2,6 +2,7 @@ import {
   DataLossSchema,
   PlannedStep_Action,
   PlannedStep_Cause,
+  PlannedStep_ImageCause,
   PlannedStep_Kind,
   PlanServiceResponseSchema,
 } from '../../../api/index.js';
@@ -15,12 +16,15 @@ const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 
 
 export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
   const rows = inOrder(steps).map(
-    ({ kind, name, action, detail, cause, warnings, stranded, volumeSwitches, losses, plan }) => ({
+    ({ kind, name, action, detail, cause, imageCauses, warnings, stranded, volumeSwitches, losses, plan }) => ({
       kind: PlannedStep_Kind[kind].toLowerCase(),
       name,
       action: PlannedStep_Action[action].toLowerCase(),
       ...(detail === '' ? {} : { detail }),
       ...(cause === PlannedStep_Cause.NO_CAUSE ? {} : { cause: PlannedStep_Cause[cause].toLowerCase() }),
+      ...(imageCauses.length === 0
+        ? {}
+        : { imageCauses: imageCauses.map((one) => PlannedStep_ImageCause[one].toLowerCase()) }),
       ...(warnings.length === 0 ? {} : { warnings }),
       ...(stranded === 0 ? {} : { stranded }),
       ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),

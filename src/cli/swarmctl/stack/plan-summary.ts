@@ -1,6 +1,6 @@
 import { HIDDEN, isSwarmImage, PlannedStep_Action, PlannedStep_Cause, PlannedStep_Kind } from '../../../api/index.js';
 import { counted, listOf, oneLine } from '../../../base/index.js';
-import { carriesFiles, inOrder, keptText } from '../../../client/text/deploy-plan.js';
+import { carriesFiles, imageCausesText, inOrder, keptText } from '../../../client/text/deploy-plan.js';
 import type { PlanView, ShownStep } from '../../../features/deployments/client/plan-view.js';
 import type { Change } from '../../../features/explain/manager/index.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
@@ -63,6 +63,15 @@ export function briefWarnings(stack: string, warnings: readonly { name: string; 
   });
 }
 
+/** One warning for each unavailable node that updates will wait for. */
+export function nodeWaitWarnings(stack: string, steps: readonly ShownStep[]): readonly string[] {
+  const waiting = steps.filter(({ action, plan }) => action === UPDATE && Boolean(plan?.awaitedNode));
+  return [...Map.groupBy(waiting, ({ plan }) => plan?.awaitedNode)].map(([node, alike]) => {
+    const names = listOf(alike.map(({ name }) => shortName(stack, name)));
+    return oneLine(`the update of ${names} will wait for ${node}`);
+  });
+}
+
 /** A service as its Compose file names it. */
 export function shortName(stack: string, name: string): string {
   return name.startsWith(`${stack}_`) ? name.slice(stack.length + 1) : name;
@@ -90,17 +99,20 @@ function totalsOf(changing: number, unchanged: number): string {
     : `${first}, and ${unchanged} ${unchanged === 1 ? 'is' : 'are'} unchanged.`;
 }
 
-/** Such as `new image; MODE and TOKEN change; replicas 1 -> 3`. */
-export function changesText(changes: readonly Change[], age: 'new' | 'earlier' = 'new'): string {
+/**
+ * Such as `new image; MODE and TOKEN change; replicas 1 -> 3`.
+ * @param whyNewImage follows the image in brackets.
+ */
+export function changesText(changes: readonly Change[], age: 'new' | 'earlier' = 'new', whyNewImage = ''): string {
   const isNewValue = ({ kind, variable }: Change): boolean => kind === 'changed' && variable !== undefined;
   const variables = changes.filter(isNewValue).flatMap(({ variable }) => variable ?? []);
   const meant = changes.filter(({ title }) => !OWN_LABEL.test(title));
   const imageFirst = (meant.length > 0 ? meant : changes).toSorted(
     (a, b) => Number(b.topic === 'image') - Number(a.topic === 'image'),
   );
-  const others = [
-    ...new Set(imageFirst.filter((change) => !isNewValue(change)).map((change) => changeText(change, age))),
-  ];
+  const withReason = (change: Change): string =>
+    changeText(change, age) + (change.title === 'image' && whyNewImage !== '' ? ` (${whyNewImage})` : '');
+  const others = [...new Set(imageFirst.filter((change) => !isNewValue(change)).map(withReason))];
   const more = others.length > NAMED_MAX ? [`${others.length - NAMED_MAX} more`] : [];
   const values = `${listOf(variables, NAMED_MAX)} ${variables.length === 1 ? 'changes' : 'change'}`;
   return [...others.slice(0, NAMED_MAX), ...(variables.length > 0 ? [values] : []), ...more].join('; ');
@@ -125,7 +137,7 @@ function serviceRow(step: ShownStep, { spared = [] }: PlanView): PlanRow | undef
       return {
         name,
         action: updateText(step),
-        why: [changesText(plan?.differences ?? []), reason].filter(Boolean).join('; '),
+        why: [changesText(plan?.differences ?? [], 'new', imageCausesText(step)), reason].filter(Boolean).join('; '),
       };
     case REMOVE:
       return { name, action: 'remove', why: reason };
@@ -143,11 +155,12 @@ function serviceRow(step: ShownStep, { spared = [] }: PlanView): PlanRow | undef
 }
 
 function updateText({ plan, isJob }: ShownStep): string {
-  const { slots = [], kept = 0n } = plan ?? {};
+  const { slots = [], kept = 0n, memberOf = '' } = plan ?? {};
   const replaced = slots.filter(({ stops, start }) => stops.length > 0 && start !== undefined);
   if (slots.length === 0) return 'update';
   if (isJob) return 'run';
   if (replaced.length === 0) return slots.some(({ start }) => start !== undefined) ? 'start tasks' : 'stop tasks';
+  if (memberOf !== '') return 'restart, one member at a time';
   const isAtOnce = kept === 0n && replaced.every(({ wave, start }) => wave === replaced[0]?.wave && !start?.first);
   return isAtOnce ? 'restart, with a short outage' : 'restart';
 }

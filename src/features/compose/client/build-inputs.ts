@@ -10,6 +10,7 @@ import { contextFiles, type BuildContext } from '../model/build-context.js';
 import { builtNamesOf } from '../model/builds.js';
 import { dockerfileInputs, WHOLE_CONTEXT, type BaseImage } from '../model/dockerfile.js';
 import { readIgnoreList } from '../model/ignore-list.js';
+import { partOf, type InputParts } from '../model/input-parts.js';
 import type { LocalFile } from '../model/project-disk.js';
 import type { Project, ProjectService } from '../model/project.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -61,14 +62,14 @@ type Digest = string | undefined;
 
 /**
  * The function that {@link BuildInputs.begin} returns, to be called after the build with the built image. It returns
- * the hash of the build's inputs, or undefined if they are unknown or the image was built on another base than
+ * the hashes of the build's inputs, or undefined if they are unknown or the image was built on another base than
  * expected.
  */
-export type PendingDigest = (built: ImageInspect) => Promise<Digest>;
+export type PendingInputs = (built: ImageInspect) => Promise<InputParts | undefined>;
 
 /** The inputs of a build whose files are hashed, and whose base images are being identified. */
 interface StartedInputs {
-  readonly digest: Promise<Digest>;
+  readonly parts: Promise<InputParts | undefined>;
   /**
    * The build's base image. It is set only if the built image's layers can confirm it afterwards: the build is for one
    * platform, and has no other base image than that of its final stage.
@@ -108,12 +109,12 @@ export class BuildInputs {
    * That base is identified while the build runs, because the layers of the built image show afterwards whether the
    * build has used it.
    */
-  async begin(name: string): Promise<PendingDigest> {
+  async begin(name: string): Promise<PendingInputs> {
     const inputs = await this.#readInputs(name, []);
     if (inputs === undefined) return async () => undefined;
-    const { digest, onlyBase } = inputs;
-    if (onlyBase === undefined) await digest;
-    return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? digest : undefined);
+    const { parts, onlyBase } = inputs;
+    if (onlyBase === undefined) await parts;
+    return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? parts : undefined);
   }
 
   /** Why a service's inputs cannot be known, to follow the word "because". Undefined if they can. */
@@ -173,7 +174,10 @@ export class BuildInputs {
     };
     const namedDigest = async (source = ''): Promise<Digest> => {
       const [, kind, rest = ''] = /^(service:|docker-image:\/\/)(.*)$/.exec(source) ?? [];
-      if (kind === 'service:') return (await this.#readInputs(swarmName(rest), [...dependents, name]))?.digest;
+      if (kind === 'service:') {
+        const other = await this.#readInputs(swarmName(rest), [...dependents, name]);
+        return (await other?.parts)?.all;
+      }
       if (kind !== undefined) return imageDigest({ name: rest });
       if (!isAbsolute(source)) return unknown('one of its additional_contexts is not on this machine');
       return this.#contextDigest({ directory: source, ignoreList: '', sources: [WHOLE_CONTEXT] });
@@ -181,15 +185,27 @@ export class BuildInputs {
     const options = HASHED_KEYS.map((key) => build[key as keyof Build]);
     const recipe = JSON.stringify([dockerfile, ignoreList, options, platform, contextNames]);
     const others = Promise.all([...bases.map(imageDigest), ...contextNames.map((key) => namedDigest(named[key]))]);
-    const digest = others.then((parts) => combinedDigest([recipe, files, ...parts]));
+    const parts = others.then((digests): InputParts | undefined => {
+      const all = combinedDigest([recipe, files, ...digests]);
+      if (all === undefined) return undefined;
+      const isFolder = (at: number): boolean => isAbsolute(named[contextNames[at - bases.length] ?? ''] ?? '');
+      const settings = options.filter((_, at) => HASHED_KEYS[at] !== 'args');
+      return {
+        all,
+        base: partOf(digests.filter((_, at) => !isFolder(at))),
+        dockerfile: partOf(dockerfile),
+        files: partOf([ignoreList, files, digests.filter((_, at) => isFolder(at))]),
+        settings: partOf([settings, platform, contextNames]),
+      };
+    });
 
     const { finalBase } = inputs;
     const hasOneBase = contextNames.length === 0 && bases.every((one) => isDeepStrictEqual(one, finalBase));
     const isVerifiable = finalBase !== undefined && hasOneBase && platforms.length === 1;
     const onlyBase = isVerifiable ? this.#baseImage(finalBase, platforms[0], alwaysPulls) : undefined;
     // If the build fails, nobody awaits these promises. This keeps their errors from becoming unhandled rejections.
-    void Promise.allSettled([digest, onlyBase]);
-    return { digest, onlyBase };
+    void Promise.allSettled([parts, onlyBase]);
+    return { parts, onlyBase };
   }
 
   /** The legacy builder reads Dockerfiles and `.dockerignore` differently from BuildKit. */

@@ -216,7 +216,7 @@ async function agreeOn(
   const reviewed = await plan(deps, translated, finder);
   await reportData(deps, translated, reviewed.items);
   await review(
-    reviewed.planned.plan,
+    withImageCauses(reviewed.planned.plan, project.name, built),
     [...reviewed.messages, ...(await pushNotes(images, finder))],
     viewOf(translated),
     isFirst,
@@ -348,6 +348,16 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       ...[...losses, ...unshared].map((text) => `warning: ${text}`),
     ],
   };
+}
+
+/** Tells in each step why the service's image is new, which only the client knows. */
+function withImageCauses(stackPlan: StackPlan, stack: string, built: BuiltImages): StackPlan {
+  const causes = new Map([...built].map(([name, image]) => [`${stack}_${name}`, image.causes ?? []]));
+  const steps = stackPlan.steps.map((step) => {
+    const isUpdated = step.kind === PlannedStep_Kind.SERVICE && step.action === PlannedStep_Action.UPDATE;
+    return isUpdated ? { ...step, imageCauses: [...(causes.get(step.name) ?? [])] } : step;
+  });
+  return { ...stackPlan, steps };
 }
 
 /** Adds the losses that only the client has found to the plan's last service, unless the leader has named them too. */

@@ -324,6 +324,69 @@ describe('a build without a cache', () => {
     expect(await isReplaced()).toBe(true);
   });
 
+  /** What the plan of a deployment says about the image of `web`. */
+  async function plannedImage(flags = ''): Promise<string | undefined> {
+    const own = `build ${calls.length}`;
+    result = { ...imageOf(own), RootFS: { Layers: [...(base.RootFS?.Layers ?? []), own] } };
+    const { out } = await world.run(`stack deploy shop --yes --detach --take-over ${flags}`.trim());
+    return /new image.*/.exec(out.replaceAll(/\n {3,}/g, ' '))?.[0];
+  }
+
+  const buildWith = (keys: object) => () => (services = { web: { build: { ...build, ...keys } } });
+
+  it.each<[string, () => unknown]>([
+    ['its files have changed', () => (source = 'two')],
+    ['its base image has changed', () => (base = imageOf('newer'))],
+    ['its base image has changed, its files have changed', () => ([base, source] = [imageOf('newer'), 'two'])],
+    ['its Dockerfile has changed', buildWith({ dockerfile_inline: `${build.dockerfile_inline}\nRUN true` })],
+    ['its build arguments have changed', buildWith({ args: { A: '1' } })],
+    ['its build settings have changed', buildWith({ network: 'none' })],
+    ['the inputs of its build are unknown', buildWith({ secrets: ['key'] })],
+    ['the deployed one is lost', () => images.clear()],
+  ])('has a plan that says that %s', async (reason, change) => {
+    await deploy();
+    change();
+    expect(await plannedImage()).toBe(`new image (${reason})`);
+  });
+
+  it('has a plan that names --no-cache, also with --verbose and --json, and no reason for an image that stays', async () => {
+    expect(await plannedImage()).toBeUndefined();
+    expect(await plannedImage('--no-cache')).toBe('new image (--no-cache)');
+    result = { ...result, Id: 'other', RootFS: { Layers: ['base', 'other'] } };
+    expect((await deploy('--yes --detach --take-over --no-cache')).out).toContain('the image is new: --no-cache');
+    [source, result] = ['two', { ...result, Id: 'third', RootFS: { Layers: ['base', 'third'] } }];
+    expect((await deploy('--yes --detach --take-over --json')).out).toMatch(/"imageCauses": \[\s*"files"\s*\]/);
+    services = { web: { build, environment: { A: '1' } } };
+    expect((await deploy('--yes --detach --take-over --json')).out).not.toContain('imageCauses');
+  });
+
+  it('changes nothing in a service of 0.14.0, and knows the reasons from its next image on', async () => {
+    await deploy();
+    await world.run('service update shop_web --label-rm com.docker.stack.image.input-parts --detach');
+    const { spec } = world.service();
+    expect(await isReplaced()).toBe(false);
+    expect(world.service().spec).toEqual(spec);
+    source = 'two';
+    expect(await plannedImage()).toBe('new image (the inputs of the deployed one are unknown)');
+    source = 'three';
+    expect(await plannedImage()).toBe('new image (its files have changed)');
+  });
+
+  it('records no hash that tells anything about its arguments alone', async () => {
+    const partsWith = async (password: string, file: string): Promise<readonly string[]> => {
+      buildWith({ args: { PASSWORD: password } })();
+      source = file;
+      await plannedImage();
+      return world.service().spec?.annotations?.labels['com.docker.stack.image.input-parts']?.split(',') ?? [];
+    };
+    const first = await partsWith('one', 'a');
+    const otherFile = await partsWith('one', 'b');
+    const otherPassword = await partsWith('two', 'a');
+    const followingPassword = first.filter((part) => !otherPassword.includes(part));
+    expect(followingPassword).toHaveLength(1);
+    expect(otherFile).not.toContain(followingPassword[0]);
+  });
+
   it('is deployed if the last build has used another base image than the one that was identified beside it', async () => {
     result = { ...result, RootFS: { Layers: ['older base', 'own'] } };
     await deploy();

@@ -1,4 +1,10 @@
-import { isSwarmImage, shownNodeName, type StackPlan } from '../../../api/index.js';
+import {
+  INPUT_PARTS_LABEL,
+  isSwarmImage,
+  PlannedStep_ImageCause,
+  shownNodeName,
+  type StackPlan,
+} from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, newId, oneLine, SwarmError, within } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';
@@ -16,8 +22,10 @@ import {
   type RunImage,
 } from '../model/builds.js';
 import { managersHave } from '../model/defaults.js';
-import { deployedImage, type DeployTarget } from '../model/placement.js';
-import { BuildInputs, combinedDigest, type PendingDigest } from './build-inputs.js';
+import { imageCausesOf, type InputParts } from '../model/input-parts.js';
+import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
+import type { NamedService } from '../model/project.js';
+import { BuildInputs, combinedDigest, type PendingInputs } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, earlierTags, settingsDigests, type BuiltFor, type WholeImage } from './content-name.js';
 import { dockerCommandError } from './environment-checks.js';
@@ -49,7 +57,7 @@ export async function buildImages(
   const own = runImagesOf(project, runId);
   const inputs = new BuildInputs(deps, project, runId, flags);
   try {
-    const digests = new Map<string | undefined, PendingDigest>();
+    const digests = new Map<string | undefined, PendingInputs>();
     if (builders.length > 0) {
       await deps.report({
         kind: 'building',
@@ -64,11 +72,11 @@ export async function buildImages(
     for (const one of local) {
       const source = own.get(one.builder ?? '')?.image ?? one.name;
       const whole = await wholeImage(deps, await localImage(deps.engine, source, deps.connection.signal));
-      const digest = await digests.get(one.builder)?.(whole.image);
+      const parts = await digests.get(one.builder)?.(whole.image);
       const hashes = settingsDigests(whole.image, builtFor(deps, one)).flatMap(
-        (settings) => combinedDigest([digest, settings]) ?? [],
+        (settings) => combinedDigest([parts?.all, settings]) ?? [],
       );
-      const result = { whole, inputs: hashes, isForced: flags.cache === false };
+      const result = { whole, inputs: hashes, parts, isForced: flags.cache === false };
       for (const [name, image] of await nameImages(deps, one, deployTarget, result)) images.set(name, image);
       const reason = inputs.whyUnknown(one.builder ?? '');
       const isNew = one.users.some(
@@ -89,6 +97,7 @@ interface BuildResult {
   readonly whole: WholeImage;
   /** The hash of the inputs, and then the forms that earlier releases gave it. Empty if the inputs are unknown. */
   readonly inputs: readonly string[];
+  readonly parts: InputParts | undefined;
   /** Set by `--no-cache`: the new image is deployed even if the build's inputs are unchanged. */
   readonly isForced: boolean;
 }
@@ -109,9 +118,25 @@ async function nameImages(
   const images = new Map<string, BuiltImage>();
   for (const users of [rest, ...others]) {
     const image = await nameImage(deps, { ...local, users }, deployTarget, result);
-    for (const { name } of users) images.set(name, image);
+    for (const user of users) {
+      const deployed = deployedImage(user, deployTarget).split('@')[0] ?? '';
+      const isRebuilt =
+        local.builder !== undefined && deployed.startsWith(`${local.repository}:`) && deployed !== image.name;
+      images.set(user.name, { ...image, causes: isRebuilt ? whyRebuilt(user, deployTarget, result) : [] });
+    }
   }
   return images;
+}
+
+function whyRebuilt(
+  user: NamedService,
+  deployTarget: DeployTarget,
+  { inputs, parts, isForced }: BuildResult,
+): readonly PlannedStep_ImageCause[] {
+  if (isForced) return [PlannedStep_ImageCause.NO_CACHE];
+  if (parts === undefined) return [PlannedStep_ImageCause.UNKNOWN_INPUTS];
+  const label = deployedAs(user, deployTarget)?.spec?.annotations?.labels[INPUT_PARTS_LABEL];
+  return imageCausesOf(label, parts, isBuiltFrom(user, deployTarget, inputs));
 }
 
 function builtFor({ compose }: ProjectDeps, { builder = '' }: LocalImage): BuiltFor {
@@ -127,9 +152,9 @@ async function nameImage(
   deps: ProjectDeps,
   local: LocalImage,
   deployTarget: DeployTarget,
-  { whole, inputs, isForced }: BuildResult,
+  { whole, inputs, parts, isForced }: BuildResult,
 ): Promise<BuiltImage> {
-  const facts = { architectures: imageArchitectures(whole.image), inputs: inputs[0] };
+  const facts = { architectures: imageArchitectures(whole.image), inputs: inputs[0], inputParts: parts };
   const deployed = isForced ? undefined : await unchangedImage(deps, local, deployTarget, inputs);
   const isSameContent = deployed?.name.startsWith(`${local.repository}:${contentTag(whole)}`) === true;
   if (deployed === undefined || isSameContent)

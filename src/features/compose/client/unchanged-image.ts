@@ -1,5 +1,6 @@
 import {
   imageOfSpec,
+  INPUT_PARTS_LABEL,
   INPUTS_LABEL,
   isSwarmImage,
   nameOf,
@@ -10,9 +11,10 @@ import {
 import { isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { findImage } from '../../images/client/push.js';
-import type { BuiltImages, LocalImage } from '../model/builds.js';
+import type { BuiltImage, BuiltImages, LocalImage } from '../model/builds.js';
+import { inputPartsLabel } from '../model/input-parts.js';
 import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
-import { mapValues, type NamedService, type Project } from '../model/project.js';
+import { mapValues, type Named, type NamedService, type Project } from '../model/project.js';
 import type { StackFile } from '../model/stack-file.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
@@ -38,8 +40,8 @@ export async function unchangedImage(
 }
 
 /**
- * Gives each service a label with the hash of the inputs from which its image was built. The label changes only
- * together with the image, so the label alone never causes an update.
+ * Gives each service labels with the hashes of the inputs from which its image was built. The labels change only
+ * together with the image, so they alone never cause an update.
  */
 export function withInputLabels(
   {
@@ -52,11 +54,21 @@ export function withInputLabels(
   const services = mapValues(file.services, (service, name) => {
     const member = { name, project, service: project.services[name] ?? {} };
     const keepsImage = deployedImage(member, deployTarget) === service.image;
-    const inputs = keepsImage ? recordedInputs(deployedAs(member, deployTarget)) : built.get(name)?.inputs;
-    if (inputs === undefined) return service;
-    return { ...service, deploy: { ...service.deploy, labels: { ...service.deploy.labels, [INPUTS_LABEL]: inputs } } };
+    const labels = keepsImage ? recordedLabels(deployedAs(member, deployTarget)) : labelsOf(built.get(name));
+    if (Object.keys(labels).length === 0) return service;
+    return { ...service, deploy: { ...service.deploy, labels: { ...service.deploy.labels, ...labels } } };
   });
   return { ...file, services };
+}
+
+function labelsOf(image: BuiltImage | undefined): Named<string> {
+  if (image?.inputs === undefined || image.inputParts === undefined) return {};
+  return { [INPUTS_LABEL]: image.inputs, [INPUT_PARTS_LABEL]: inputPartsLabel(image.inputParts) };
+}
+
+function recordedLabels(service: Service | undefined): Named<string> {
+  const labels = Object.entries(service?.spec?.annotations?.labels ?? {});
+  return Object.fromEntries(labels.filter(([key]) => key === INPUTS_LABEL || key === INPUT_PARTS_LABEL));
 }
 
 export function isBuiltFrom(user: NamedService, deployTarget: DeployTarget, inputs: readonly string[]): boolean {

@@ -1,7 +1,13 @@
-import { isSwarmImage, parseImageReference, SWARM_IMAGE_DOMAIN } from '../../../api/index.js';
+import {
+  isSwarmImage,
+  parseImageReference,
+  SWARM_IMAGE_DOMAIN,
+  type PlannedStep_ImageCause,
+} from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
 import { plainName } from '../../images/model/image-names.js';
 import { HOST_LABEL } from '../../proxy/model/index.js';
+import type { InputParts } from './input-parts.js';
 import { isJob, mapValues, membersOf, type NamedService, type Project } from './project.js';
 
 /** The name of an image for each service. */
@@ -16,6 +22,9 @@ export interface BuiltImage {
   readonly architectures: readonly string[];
   /** A hash of the build's inputs: Dockerfile, options, files and base images. Undefined if they cannot be known. */
   readonly inputs?: string | undefined;
+  readonly inputParts?: InputParts | undefined;
+  /** Why it is not the image that the service runs. Empty if it is, or if the service runs no image of this build. */
+  readonly causes?: readonly PlannedStep_ImageCause[];
   /**
    * Set if the stack keeps its deployed image, `name`, although this machine lacks that image. It is the id of the
    * image that this machine has just built from the same inputs, which can be inspected instead.

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import type { JsonObject, JsonValue } from '@bufbuild/protobuf';
 
-import { HIDDEN, IMAGE_LABEL, INPUTS_LABEL, type ServiceSpec } from '../../../api/index.js';
+import { HIDDEN, IMAGE_LABEL, INPUT_PARTS_LABEL, INPUTS_LABEL, type ServiceSpec } from '../../../api/index.js';
 import { AUTO_LABEL } from '../../automation/model/index.js';
 import { volumeOfPart } from '../../data/model/sent-files.js';
 import { textOf, valueText, wordsOf } from './field-words.js';
@@ -60,7 +60,7 @@ const DIGEST = /(@sha256:\w{12})\w+$/;
  */
 export function describeChanges(fields: readonly FieldChange[], view: ChangeView = {}): readonly Change[] {
   const hasImage = fields.some(({ field }) => field === 'task.container.image');
-  const derivedFields = [AUTO_LABEL, ...(hasImage ? [IMAGE_LABEL, INPUTS_LABEL] : [])].map(
+  const derivedFields = [AUTO_LABEL, ...(hasImage ? [IMAGE_LABEL, INPUTS_LABEL, INPUT_PARTS_LABEL] : [])].map(
     (label) => `annotations.labels["${label}"]`,
   );
   return fields.flatMap((change) => (derivedFields.includes(change.field) ? [] : describeField(change, view)));

@@ -20,6 +20,7 @@ import { explainTask, type Verdict } from './explain-task.js';
 import { withStartOrder } from './plan-order.js';
 import { completePlan, draftPlan, type ServicePlan, type Trial } from './plan-service.js';
 import { planText } from './plan-text.js';
+import { withTurns } from './plan-turns.js';
 import { rebalanceHandler } from './rebalance.js';
 import { shownPlan } from './shown-plan.js';
 
@@ -57,7 +58,8 @@ export class ExplainServer {
     const warnings = [...warningsOf(change.after.spec)];
     return store.view((tx) => {
       const networkNames = networkNamesOf(tx, [change.before, change.after]);
-      return withStartOrder(tx, change.after, { ...planMessage(tx, plan, storeVersion), warnings, networkNames });
+      const message = { ...planMessage(tx, plan, storeVersion), warnings, networkNames };
+      return withStartOrder(tx, change.after, withTurns(tx, change.after, message));
     });
   }
 

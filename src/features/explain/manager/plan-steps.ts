@@ -11,6 +11,7 @@ import {
 import { inOrderOfKeeping } from '../../../manager/orchestrator/slot-order.js';
 import { groupTasks, type Slot } from '../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
+import { memberOf } from '../../../specs/members.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { startsFirst } from '../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -157,7 +158,8 @@ function updateSteps(
   // Slots that are down are updated first.
   dirty.sort((left, right) => Number(left.some(isUp)) - Number(right.some(isUp)));
   const config = effectiveUpdate(service.spec?.update);
-  const parallelism = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
+  const configured = config.parallelism === 0n ? Math.max(1, dirty.length) : Number(config.parallelism);
+  const parallelism = memberOf(service) === undefined ? configured : 1;
   const startFirst = dirty.every((slot) => startsFirst(tx, { ...service, updateStatus: undefined }, slot));
   const steps = dirty.map((slot, at) => ({
     key: slot[0].slot === 0n ? slot[0].nodeId : String(slot[0].slot),

@@ -49,17 +49,18 @@ function slotLine({ slot, wave, stops, start }: PlannedSlot): string {
   return `slot ${slot}${turn}: ${steps.filter((step) => step !== undefined).join(', then ')}`;
 }
 
-function countLines({ slots, kept, order }: PlanServiceResponse): readonly string[] {
+function countLines({ slots, kept, order, awaitedNode }: PlanServiceResponse): readonly string[] {
   const waiting = slots.filter(({ start }) => start !== undefined && start.error !== '').length;
   return [
     ...(order === '' ? [] : [order]),
     ...(kept === 0n ? [] : [`${kept} ${kept === 1n ? 'task stays as it is' : 'tasks stay as they are'}`]),
     ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? 'task' : 'tasks'} cannot be scheduled`]),
+    ...(awaitedNode === '' ? [] : [`the update will wait for ${awaitedNode}`]),
   ];
 }
 
 /** Why each node cannot take the tasks that find none. */
-export function refusalLines({ refusals }: PlanServiceResponse): readonly string[] {
+function refusalLines({ refusals }: PlanServiceResponse): readonly string[] {
   const lines = refusals
     .slice(0, SHOWN_MAX)
     .map(({ hostname, nodeId, reason }) => `  ${hostname || nodeId}: ${reason}`);

@@ -14,6 +14,7 @@ import {
   stackOf,
   SwarmProxy,
   timestampFromMs,
+  type ListedRoute,
   type ProxyState,
   type ReportRoutesRequest,
   type Secret,
@@ -242,14 +243,18 @@ export class ProxyServer implements Component {
     );
     const portProblem = ({ backend, port }: Route): string =>
       this.#sinceMs.refusing.has(backend) ? refusedPortText(port) : '';
-    const serviceProblem = (route: Route): string =>
-      route.redirectTo ? '' : authProblem(tx, route) || portProblem(route) || outageProblem(tx, route);
+    const problemOf = (route: Route): Pick<ListedRoute, 'problem' | 'isDown'> => {
+      const isServed = !route.redirectTo;
+      const first = route.problem || (isServed ? authProblem(tx, route) || portProblem(route) : '');
+      const outage = isServed && first === '' ? outageProblem(tx, route) : '';
+      return { problem: first || outage || (hostProblems.get(route.name) ?? ''), isDown: outage !== '' };
+    };
     const routes = table.routes.map((route) => ({
       url: urlOf(route, settings),
       service: nameOf(route.service),
       stack: stackOf(route.service.spec) ?? '',
       port: route.port,
-      problem: route.problem || serviceProblem(route) || (hostProblems.get(route.name) ?? ''),
+      ...problemOf(route),
       redirectTo: route.redirectTo ? urlOf({ ...route, name: route.redirectTo }, settings) : '',
       hasAuth: !route.redirectTo && authSecretName(route.service.spec) !== '',
       recent: this.sites.recentRequests(route),

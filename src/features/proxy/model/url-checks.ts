@@ -73,10 +73,10 @@ export function refusedPortText(port: number): string {
 }
 
 /**
- * The route's problem, or empty if it is outdated. "The port refuses connections" is outdated once a URL check has got
- * an answer, because the proxies try the ports only every 15 s.
+ * The route's problem, or empty if it is outdated. A refused port and an outage are outdated once a URL check has got
+ * an answer: the proxies try the ports only every 15 s, and their counters hold the failed requests even longer.
  */
-export function currentProblem({ url, port, problem }: ListedRoute, checks: readonly UrlCheck[]): string {
+export function currentProblem({ url, port, problem, isDown }: ListedRoute, checks: readonly UrlCheck[]): string {
   const hasAnswered = checks.some(({ route, status }) => route === url && status > 0 && status < 500);
-  return hasAnswered && problem === refusedPortText(port) ? '' : problem;
+  return hasAnswered && (isDown || problem === refusedPortText(port)) ? '' : problem;
 }

@@ -1,0 +1,38 @@
+import type { PlanServiceResponse, Service } from '../../../api/index.js';
+import { replicasWithoutNode } from '../../../specs/awaited-nodes.js';
+import { membersWith, objectsIn, type Member } from '../../../specs/member-health.js';
+import { memberOf } from '../../../specs/members.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+
+/** A change of these fields may be another reason why a task finds no node. */
+const PLACING_FIELD = /^(task\.(placement|resources)|endpoint)/;
+
+/** The plan with what its replacements wait for: the other members of a replicated group, and nodes that are away. */
+export function withTurns(tx: ReadTransaction, service: Service, plan: PlanServiceResponse): PlanServiceResponse {
+  if (!plan.slots.some(({ wave }) => wave > 0n)) return plan;
+  const members = membersWith(service, objectsIn(tx));
+  const group = members.length > 1 ? (memberOf(service) ?? '') : '';
+  const unplaced = plan.slots.flatMap(({ slot, start }) => (start?.error ? slot : []));
+  const awaited = unplaced.length > 0 ? nodeOfSlots(tx, service, plan, unplaced) : nodeOfMajority(members);
+  const order = `the members of ${group} are replaced one at a time; each old task stops before the new one starts`;
+  return { ...plan, memberOf: group, awaitedNode: awaited ?? '', order: group === '' ? plan.order : order };
+}
+
+/** The node for which these slots wait already. Undefined if any of them has another reason to find none. */
+function nodeOfSlots(
+  tx: ReadTransaction,
+  service: Service,
+  { changes }: PlanServiceResponse,
+  slots: readonly string[],
+): string | undefined {
+  if (changes.some(({ field }) => PLACING_FIELD.test(field))) return undefined;
+  const waiting = replicasWithoutNode(service, tx.find('task', by.service(service.id)), objectsIn(tx).nodes);
+  const awaited = slots.map((slot) => waiting.find(({ key }) => key === slot)?.awaited);
+  return awaited.includes(undefined) ? undefined : awaited[0];
+}
+
+/** A node without which the group cannot spare a member. */
+function nodeOfMajority(members: readonly Member[]): string | undefined {
+  const awaited = members.flatMap((member) => (member.kind === 'without node' ? member.awaited : []));
+  return members.length - awaited.length - 1 > members.length / 2 ? undefined : awaited[0];
+}
