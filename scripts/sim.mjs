@@ -21,7 +21,7 @@ const TICKS_PER_SECOND = 100;
 
 const options = readOptions();
 const runs = options.only.map((name) => {
-  return { name, seeds: options.seeds ?? SIMULATORS[name].seeds, started: 0, done: 0, faults: 0 };
+  return { name, seeds: options.seeds ?? SIMULATORS[name].seeds, started: 0, done: 0, faults: 0, further: [] };
 });
 /** The running processes: their seed, and the watch on its time. */
 const busy = new Map();
@@ -40,9 +40,10 @@ onInterrupt(() => {
 
 say(`to repeat: ${commandOf(options)}`);
 await bundle();
-const { COMPLETE_SEEDS, pairReport } = await import(pathToFileURL(`${code}/pairs.mjs`).href);
+const { COMPLETE_SEEDS, pairReport, seedsWith } = await import(pathToFileURL(`${code}/pairs.mjs`).href);
 const timer = setInterval(lookAround, PROGRESS_PERIOD_MS);
 await Promise.all(Array.from({ length: options.processes }, runProcesses));
+await runMissingPairs();
 clearInterval(timer);
 summarize();
 
@@ -74,7 +75,7 @@ async function bundle() {
 
 /** Runs one process after the other until no seeds are left. Usually one is enough. */
 async function runProcesses() {
-  while (runs.some(({ started, seeds }) => started < seeds)) {
+  while (runs.some(hasSeedsLeft)) {
     let child;
     let isReady = false;
     const { error } = await runChild(
@@ -99,15 +100,27 @@ async function runProcesses() {
   }
 }
 
+/** After a complete run of `copies`, runs later seeds for the pairs that it has missed. */
+async function runMissingPairs() {
+  const run = runs.find(({ name }) => name === 'copies');
+  if (run === undefined || run.done < COMPLETE_SEEDS || run.faults > 0) return;
+  const { missing } = pairReport(metPairs);
+  run.further = [...seedsWith(missing, options.first + run.seeds)];
+  if (missing.length > 0) say(`further seeds for ${missing.length} missing pairs: ${run.further.join(' ')}`);
+  await runProcesses();
+}
+
+function hasSeedsLeft({ started, seeds, further }) {
+  return started < seeds || further.length > 0;
+}
+
 /** Gives a process the next seed, of the simulator that has started the smallest share of its seeds. */
 function giveSeed(child) {
-  const [run] = runs
-    .filter(({ started, seeds }) => started < seeds)
-    .toSorted((a, b) => a.started / a.seeds - b.started / b.seeds);
+  const [run] = runs.filter(hasSeedsLeft).toSorted((a, b) => a.started / a.seeds - b.started / b.seeds);
   // A process that cannot receive a message has ended, which is noticed elsewhere.
   const send = (message) => child.send(message, () => undefined);
   if (run === undefined) return send('end');
-  const seed = options.first + run.started++;
+  const seed = run.further.shift() ?? options.first + run.started++;
   busy.set(child, { run, seed, watch: new SeedWatch(processorSeconds(child)) });
   send({ simulator: run.name, seed, isTraced: options.trace });
 }

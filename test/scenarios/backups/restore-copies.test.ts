@@ -159,7 +159,7 @@ describe('a copy on which no task has run', () => {
     const { run, standings } = await begin();
     await run('service scale shop_db=0 --yes');
     await run('data move shop_pg --to w3');
-    await run('data assign shop_pg --node w2 --yes');
+    expect((await run('data assign shop_pg --node w2 --yes')).losses).toMatchObject([{ isUncertain: true }]);
     expect(await standings()).toEqual(['shop_pg w3 UNKNOWN']);
   });
 });

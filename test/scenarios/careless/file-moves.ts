@@ -74,7 +74,7 @@ export const FILE_MOVES: readonly Move[] = [
     covers: usesIn('stack deploy --file --prune --take-over'),
     async make(user) {
       user.redeployLater();
-      await user.disturb(user.start(await user.deployment(newVersion(user))), [/service \w+: /]);
+      await user.disturb(user.start(`${await user.deployment(newVersion(user))} --verbose`), [/service \w+: /]);
     },
   },
   {

@@ -37,9 +37,13 @@ interface Position {
 /** The last deal of each shape, because a run takes seed after seed. */
 const lastDeals = new Map<Shape, { readonly number: number; readonly hands: readonly Hand[] }>();
 
+export function shapeOf(seed: number): Shape {
+  return SHAPES[seed % SHAPES.length] as Shape;
+}
+
 export function handOf(seed: number): Hand {
   const [shapeAt, turn] = [seed % SHAPES.length, Math.floor(seed / SHAPES.length)];
-  const [shape, number] = [SHAPES[shapeAt] as Shape, Math.floor(turn / HANDS) * SHAPES.length + shapeAt];
+  const [shape, number] = [shapeOf(seed), Math.floor(turn / HANDS) * SHAPES.length + shapeAt];
   if (lastDeals.get(shape)?.number !== number)
     lastDeals.set(shape, { number, hands: deal(shape, new SeededRandom(number)) });
   return lastDeals.get(shape)?.hands[turn % HANDS] as Hand;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 
 import { SeededRandom } from '../../../src/sim/random.js';
 import { deal, handOf, HANDS } from './deal.js';
-import { COMPLETE_SEEDS, pairKey, pairReport, pairsOf } from './pairs.js';
+import { COMPLETE_SEEDS, pairKey, pairReport, pairsOf, seedsWith } from './pairs.js';
 import { SHAPES, type Shape } from './shapes.js';
 import type { Action } from './situations.js';
 
@@ -18,6 +18,13 @@ describe('the pairs of actions', () => {
 
   it('are dealt at least twice to a complete run, wherever it begins', () => {
     expect(COMPLETE_SEEDS).toBeGreaterThanOrEqual(3 * HANDS * SHAPES.length);
+  });
+
+  it('that a run has missed are found in later hands', () => {
+    const hands = seedsWith([pairKey(SHAPES[2] as Shape, 'move', 'prune')], 100).map(handOf);
+    expect(hands).toHaveLength(5);
+    for (const { shape, actions } of hands)
+      expect([shape, actions.join()]).toEqual([SHAPES[2], expect.stringMatching(/(^|,)move,prune(,|$)/)]);
   });
 
   it('of a seed follow from its number', () => {

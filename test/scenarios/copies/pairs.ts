@@ -1,4 +1,5 @@
 // Which ordered pairs of actions each shape can meet, and which it has met.
+import { handOf, HANDS, shapeOf } from './deal.js';
 import { shapeName, SHAPES, type Shape } from './shapes.js';
 import {
   ACTIONS,
@@ -18,6 +19,10 @@ const LISTED_MAX = 20;
 
 /** A run of so many seeds must meet every pair. */
 export const COMPLETE_SEEDS = 2_000;
+
+/** A pair that such a run has missed gets so many further hands. Each deal has it at least once. */
+const FURTHER_HANDS = 5;
+const FURTHER_SEEDS_MAX = (FURTHER_HANDS + 1) * HANDS * SHAPES.length;
 
 export function pairKey(shape: Shape, first: Action, second: Action): string {
   return `${shapeName(shape)}: ${first}, then ${second}`;
@@ -60,6 +65,28 @@ export function pairReport(met: ReadonlySet<string>): { readonly lines: string[]
   const missing = missingIn(all);
   const listed = missing.length > LISTED_MAX ? [] : missing.map((key) => `missing: ${key}`);
   return { lines: [row('pairs of actions', 'met', 'missing', 'impossible'), ...rows, ...reasons, ...listed], missing };
+}
+
+/**
+ * For each of these pairs, the next seeds whose hands have it. A hand misses a pair if a command before it is refused,
+ * and by chance that may happen to all hands of a run that have the pair.
+ */
+export function seedsWith(pairs: readonly string[], firstSeed: number): readonly number[] {
+  const left = new Map(pairs.map((pair) => [pair, FURTHER_HANDS]));
+  const seeds: number[] = [];
+  for (let seed = firstSeed; left.size > 0 && seed < firstSeed + FURTHER_SEEDS_MAX; seed++) {
+    // Dealing takes long.
+    if (![...left.keys()].some((pair) => pair.startsWith(shapeName(shapeOf(seed))))) continue;
+    const { shape, actions } = handOf(seed);
+    const dealt = actions.slice(1).map((second, at) => pairKey(shape, actions[at] as Action, second));
+    const wanted = [...left].filter(([pair]) => dealt.includes(pair));
+    if (wanted.length > 0) seeds.push(seed);
+    for (const [pair, count] of wanted) {
+      if (count > 1) left.set(pair, count - 1);
+      else left.delete(pair);
+    }
+  }
+  return seeds;
 }
 
 function reachable(shape: Shape): readonly Situation[] {

@@ -236,6 +236,13 @@ describe('a takeover', () => {
     expect(places()).toEqual(['w2', 'w2', expect.not.stringMatching('w2')]);
   });
 
+  it('finds the volume of a slot on another node than the project', async () => {
+    const { deploy, places, create } = await underCompose({ services: { kv: { image: 'kv:1' } }, volumes: {} });
+    create('w3', 'shop_kv-1');
+    await deploy(kvFile({}, PER_SLOT), 'shop', ADOPT);
+    expect(places()).toEqual(['w3']);
+  });
+
   it('of an outdated copy is refused before Compose stops, until the user assigns it', async () => {
     const { swarm, line, deploy, run, places } = await underCompose(kvFile());
     await deploy(kvFile(), 'shop', ADOPT);

@@ -65,7 +65,7 @@ export const STACK_MOVES: readonly ComposeMove[] = [
     weight: 6,
     async make(user) {
       const troubles = [...user.habits.troubles, HABIT];
-      await goBack(user, await user.disturb(user.start(wayBackLine(user)), WAY_BACK_MOMENTS, troubles));
+      await goBack(user, await user.disturb(user.start(`${wayBackLine(user)} --verbose`), WAY_BACK_MOMENTS, troubles));
     },
   },
   {
@@ -184,7 +184,7 @@ async function deployPreview(user: ComposeUser): Promise<void> {
   const line = `${user.deployment({}, name, user.pick([user.setup.directory, LAPTOP_DIRECTORY]))} --preview 1m`;
   const { code } = await (user.pick([true, false])
     ? user.run(line)
-    : user.disturb(user.start(line), [/./, /_db: 0\/1/]));
+    : user.disturb(user.start(`${line} --verbose`), [/./, /_db: 0\/1/]));
   if (code === 0) user.seen.previews++;
   const hasVolume = (node: string): boolean =>
     [...stage.executorOf(node).localVolumes.volumes.keys()].some((volume) => volume.startsWith(`${name}_`));

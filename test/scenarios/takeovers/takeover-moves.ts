@@ -13,11 +13,13 @@ import {
 } from './project.js';
 import type { ComposeMove, ComposeUser } from './user.js';
 
-/** Lines of `stack deploy --adopt`. */
+/** Lines of `stack deploy --adopt --verbose`. */
 const MOMENTS = [/./, /^stopping/m, /^stopping/m, /_db: 0\/1/, /_db: 1\/1/, /_web: 1\/1/, /has not come up/] as const;
 
 /** A stack that hangs is given up after this time. */
 const TIMEOUT = '--timeout 25s';
+
+const WATCHED = `${TIMEOUT} --verbose`;
 
 const ADOPT = usesIn('stack deploy --adopt --file');
 
@@ -64,7 +66,7 @@ export const TAKEOVER_MOVES: readonly ComposeMove[] = [
   ),
   {
     ...takeover('meddles in a takeover that hangs', ADOPT, (user) =>
-      user.disturb(begin(user, { tag: HANGING_TAG }), [/_db: 1\/1/], [...MEDDLING, ...ABANDONING]),
+      user.disturb(begin(user, { tag: HANGING_TAG }, WATCHED), [/_db: 1\/1/], [...MEDDLING, ...ABANDONING]),
     ),
     weight: 8,
   },
@@ -121,7 +123,7 @@ function begin(user: ComposeUser, mistake: Variant = {}, flags = TIMEOUT): Runni
 }
 
 function disturbed(user: ComposeUser, mistake: Variant): Promise<Outcome> {
-  return user.disturb(begin(user, mistake), MOMENTS, user.pick([user.habits.troubles, MEDDLING]));
+  return user.disturb(begin(user, mistake, WATCHED), MOMENTS, user.pick([user.habits.troubles, MEDDLING]));
 }
 
 /** The choice is only about the files that are large, and no reason to lose a small one or a log. */

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { Code, SwarmError } from '../../../src/base/index.js';
+import { stackFile } from '../copies/project.js';
 import { checkoutOf, SERVER_DIRECTORY } from './project.js';
 import { ComposeSwarm } from './swarm.js';
 
@@ -24,6 +25,17 @@ async function begin() {
   };
   return { swarm, volumesOn, pg, asides, moveAway };
 }
+
+it('takes the members of a replicated group back by the steps that its refusal names', async () => {
+  const swarm = await new ComposeSwarm().start();
+  const file = stackFile({ kind: 'fixed primary', hasBackups: false }, { replicas: 1 });
+  await swarm.succeed(`stack deploy shop --yes --file ${swarm.checkOut({ file, tracked: [] })}`);
+  const { text } = await swarm.run(BACK);
+  const [, ...steps] = /first run swarmctl (.*), and then swarmctl (.*) NODE/.exec(text) ?? expect.fail(text);
+  await swarm.succeed(`${steps[0]}`);
+  await swarm.succeed(`${steps[1]} w2`);
+  expect(await swarm.succeed(BACK)).toContain('run on w2');
+});
 
 it('deletes an outdated copy that nobody has written to', async () => {
   const { swarm, asides, moveAway } = await begin();

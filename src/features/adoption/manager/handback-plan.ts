@@ -16,7 +16,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { beingChangedError, nodeName, planMove } from '../../data/manager/rules.js';
 import { servicesIn } from '../../data/manager/stack-volumes.js';
-import { lossesOfFellows } from '../../data/model/fellow-volumes.js';
+import { fellowVolumes, lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import {
   checkOf,
   dataRecord,
@@ -165,7 +165,10 @@ function locationRefusals(
   }
   if (location.nodeId !== '') return [];
   const move = commandLine(argv`swarmctl data move ${records.map(({ volume }) => volume)} --to NODE`);
-  return [`the volumes are on several nodes, and the swarm does not know where Compose will run: first run ${move}`];
+  // A move brings no two members of a replicated group onto one node.
+  const hasMembers = records.some(({ volume }) => fellowVolumes(tx, volume).length > 0);
+  const steps = hasMembers ? `${commandLine(argv`swarmctl stack rm ${data.stack}`)}, and then ${move}` : move;
+  return [`the volumes are on several nodes, and the swarm does not know where Compose will run: first run ${steps}`];
 }
 
 function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }: ProjectLocation): string | undefined {

@@ -11,10 +11,10 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import { longCall } from '../../connection.js';
+import { isPerSlot } from '../../data/model/index.js';
 import type { MatchedContainer } from '../model/adoption.js';
 import { discardedOf, type LargeFiles } from '../model/left-behind.js';
-import { localVolumesOf } from '../model/mounts.js';
-import { nodePathOf, projectNodeIdOf } from '../model/placement.js';
+import { nodePathOf, pinningVolumesOf, projectNodeIdOf } from '../model/placement.js';
 import { membersOf } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { comparisonRequest, takeoverDifferences } from '../model/takeover-differences.js';
@@ -101,7 +101,8 @@ export function takeoverObstacles({ project, deployTarget }: Prepared, { steps }
     const starts = slots.flatMap(({ start }) => start ?? []);
     const unplaced = starts.find(({ nodeId }) => nodeId === '');
     if (unplaced !== undefined) return `no node can run ${name} (${unplaced.error}): correct that first`;
-    const pinning = localVolumesOf(member).filter((volume) => deployTarget.unpinnedVolumes?.has(volume.name) !== true);
+    // Compose cannot have used the volume of a slot.
+    const pinning = pinningVolumesOf(member, deployTarget).filter((volume) => !isPerSlot(volume.name));
     const hasFiles = deployTarget.adopted?.services.includes(member.name) && (pinning.length > 0 || nodePathOf(member));
     if (!hasFiles || starts.length === 0 || starts.some(({ nodeId }) => nodeId === projectNodeId)) return [];
     return `${name} would start on ${starts[0]?.hostname}, but its files are on ${deployTarget.hostnames.get(projectNodeId)}: correct its placement`;

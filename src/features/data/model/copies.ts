@@ -17,6 +17,7 @@ import { dataRecord } from './data-records.js';
 import { formerCopiesOf, isAt, undoPlaceOf } from './former-copies.js';
 import { departedMs, findCopies, type FoundCopy } from './found-copies.js';
 import { DATA_MOVE_LABEL, OLD_COPY_LABEL, OLD_COPY_STACK_LABEL } from './labels.js';
+import { hasBeenUsed } from './last-use.js';
 import type { CopySights, VolumeInstance } from './seen-volumes.js';
 
 const NO_SIGHTS: CopySights = { instances: [], answeredNodeIds: new Set() };
@@ -87,12 +88,19 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
     departure,
     isSeen: copy.instance !== undefined,
     isOutdated,
+    mayEqualOther: departure === undefined && mayEqualOther(family),
     isUndoTarget: former !== undefined && undoPlace !== undefined && isAt(former, undoPlace),
     stack: labels[OLD_COPY_STACK_LABEL] || record?.stack || labels[NAMESPACE_LABEL] || '',
     sizeBytes: instance?.details?.sizeBytes,
     ...judge(copy, family),
   });
   return { ...described, instance };
+}
+
+/** Whether the current copy may have only what it got from another one. */
+function mayEqualOther({ tx, record, all }: Family): boolean {
+  if (record === undefined || (all.length === 1 && record.formerCopies.length === 0)) return false;
+  return !hasBeenUsed(tx, record);
 }
 
 function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'content'> {

@@ -64,7 +64,7 @@ export function lossOf(
     fate,
     name,
     hostname,
-    isUncertain: standing === CopyStanding.UNKNOWN || !isSeen,
+    isUncertain: standing === CopyStanding.UNKNOWN || !isSeen || copy.mayEqualOther,
     text: `${name} on ${hostname}${folder} ${isSeen ? 'has' : 'may have'} ${content}, and ${outcome}${only}`,
     remedy: advice?.text ?? '',
     remedyCommand: advice?.command ?? '',

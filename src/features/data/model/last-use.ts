@@ -8,6 +8,7 @@ import {
   statusMs,
   taskState,
   TaskState,
+  type DataRecord,
   type Departure,
   type Task,
 } from '../../../api/index.js';
@@ -18,18 +19,22 @@ import { byLastUse, dataRecord, tasksOfVolume } from './data-records.js';
 /** Adds to the departure of a volume's current copy whether any task is known to have written to that copy. */
 export function withLastUse(tx: ReadTransaction, volume: string, why: Departure): Departure {
   const record = dataRecord(tx, volume);
-  if (record === undefined) return why;
-  const tasks = tasksOfVolume(tx, volume).filter(({ jobIteration }) => jobIteration === undefined);
+  return record === undefined ? why : { ...why, mayBeUnchanged: !hasBeenUsed(tx, record, why) };
+}
+
+/** Whether a task is known to have run on the current copy since its files arrived, and since the departure's backup. */
+export function hasBeenUsed(tx: ReadTransaction, record: DataRecord, why?: Departure): boolean {
+  const tasks = tasksOfVolume(tx, record.volume).filter(({ jobIteration }) => jobIteration === undefined);
   // The tasks of a removed node have gone with it. Their replacements show that the service was meant to run.
-  if (tx.get('node', record.nodeId) === undefined) return { ...why, mayBeUnchanged: !tasks.some(isRunnable) };
+  if (tx.get('node', record.nodeId) === undefined) return tasks.some(isRunnable);
+  // No task starts on a volume that is outdated or recreated.
+  if (checkOf(record)?.trouble) return false;
   // The current files have arrived when the copy before them has departed.
   const before = record.formerCopies.filter(({ departure }) => departure?.cause !== CopyCause.SCALING);
-  const timesMs = [why.backupAt, ...before.map(({ departure }) => departure?.at)].map(msFromTimestamp);
+  const timesMs = [why?.backupAt, ...before.map(({ departure }) => departure?.at)].map(msFromTimestamp);
   // A backup has its time from the clock of another node, which may be ahead.
-  const sinceMs = Math.max(0, ...timesMs.filter((ms) => why.at === undefined || ms <= msFromTimestamp(why.at)));
-  const hasRun = byLastUse(tasks).some((task) => task.nodeId === record.nodeId && hasRunAfter(task, sinceMs));
-  // No task starts on a volume that is outdated or recreated.
-  return { ...why, mayBeUnchanged: !hasRun || Boolean(checkOf(record)?.trouble) };
+  const sinceMs = Math.max(0, ...timesMs.filter((ms) => why?.at === undefined || ms <= msFromTimestamp(why.at)));
+  return byLastUse(tasks).some((task) => task.nodeId === record.nodeId && hasRunAfter(task, sinceMs));
 }
 
 function hasRunAfter(task: Task, sinceMs: number): boolean {
