@@ -153,6 +153,8 @@ function pageRules(): OxlintOverride[] {
                   'captionOf',
                   'RemedyStep',
                   'Finding',
+                  'ShownFinding',
+                  'withoutConsequences',
                   'groupReplicas',
                   'keyOfReplica',
                   'ReplicaGroup',

@@ -43,6 +43,11 @@ export function serviceFindingId(name: string): string {
   return `service:${name}`;
 }
 
+/** The id of the finding that says that a node is down or not ready. */
+export function nodeFindingId(nodeId: string): string {
+  return `node:${nodeId}`;
+}
+
 /** Something that an operator should know. The dashboard, `cluster doctor`, metrics and alerts share one list. */
 export interface Finding extends Remedy {
   /** The same on every manager and for as long as the problem lasts, such as `service:shop_web`. */
@@ -65,6 +70,8 @@ export interface Finding extends Remedy {
    * brings them back.
    */
   readonly event?: string;
+  /** The id of the listed finding that is its cause, such as a lost node. The remedy of that one covers it too. */
+  readonly causeId?: string;
   /** Ids of the findings that would be its cause. This and the next stay within the manager. */
   readonly follows?: readonly string[];
   /** Ids of the findings that it stands for. They are not listed, but have not ended. */

@@ -7,7 +7,15 @@ export * from './control-route.js';
 export * from './csi.js';
 export * from './denials.js';
 export * from './find-objects.js';
-export { serviceFindingId, SEVERITY_ORDER, type Finding, type FindingCode, type Severity } from './finding.js';
+export { withoutConsequences, worseFirst, type ShownFinding } from './finding-causes.js';
+export {
+  nodeFindingId,
+  serviceFindingId,
+  SEVERITY_ORDER,
+  type Finding,
+  type FindingCode,
+  type Severity,
+} from './finding.js';
 export {
   hookReport,
   healthReportIn,

@@ -36,3 +36,11 @@ export function managerAddresses(nodes: readonly Node[]): readonly string[] {
     .toSorted((a, b) => Number(b.leader) - Number(a.leader))
     .map(({ addr }) => addr);
 }
+
+/** The node in a command: its name, unless that could mean another of the nodes too. */
+export function nodeArgument(node: Node, nodes: readonly Node[]): string {
+  const name = nodeName(node);
+  const namesOf = (other: Node) => [other.id, nodeName(other), shownNodeName(other)].map((one) => one.toLowerCase());
+  const isAmbiguous = nodes.some((other) => other.id !== node.id && namesOf(other).includes(name.toLowerCase()));
+  return isAmbiguous || name === 'self' ? node.id : name;
+}

@@ -26,9 +26,13 @@ import { DirtyCheck, sameProgram } from './task-dirty.js';
 const FORGOTTEN_MS = 23 * HOUR_MS;
 
 /** A replica that has no node, because the one that it needs is unavailable. */
-export interface WaitingReplica extends Replica {
+export interface WaitingReplica extends Replica, AwaitedNode {}
+
+interface AwaitedNode {
   /** Such as `node w1, which is down`. */
   readonly awaited: string;
+  /** Undefined if it was removed. */
+  readonly node: Node | undefined;
 }
 
 /** @param nodes all of the swarm. It is called only if a task has found no node. */
@@ -42,7 +46,7 @@ export function replicasWithoutNode(
   return replicasOf(service, tasks).flatMap((replica) => {
     const isPending = replica.live.length > 0 && replica.live.every(hasNoNode);
     const awaited = isPending ? awaitedNode(service, replica, all) : undefined;
-    return awaited === undefined ? [] : { ...replica, awaited };
+    return awaited === undefined ? [] : { ...replica, ...awaited };
   });
 }
 
@@ -58,10 +62,13 @@ function hasNoNode({ nodeId, status }: Task): boolean {
   return nodeId === '' && status?.state === TaskState.PENDING && status.err !== '';
 }
 
-function awaitedNode(service: Service, { tasks }: Replica, nodes: readonly Node[]): string | undefined {
+function awaitedNode(service: Service, { tasks }: Replica, nodes: readonly Node[]): AwaitedNode | undefined {
   const nodeOf = (id: string | undefined): Node | undefined => nodes.find((node) => node.id === id);
   const pin = pinOf(service.spec?.task);
-  if (pin !== '') return nodeOf(pin) === undefined ? 'a node that was removed' : unavailable(nodeOf(pin));
+  if (pin !== '')
+    return nodeOf(pin) === undefined
+      ? { awaited: 'a node that was removed', node: undefined }
+      : unavailable(nodeOf(pin));
   const last = nodeOf(tasks.find(({ nodeId }) => nodeId !== '')?.nodeId);
   return unavailable(last) ?? unavailable(lackingNode(service, nodes));
 }
@@ -78,7 +85,7 @@ function lackingNode(service: Service, nodes: readonly Node[]): Node | undefined
   return fitting.length >= needed && fitting.length - lacking.length < needed ? lacking[0] : undefined;
 }
 
-function unavailable(node: Node | undefined): string | undefined {
+function unavailable(node: Node | undefined): AwaitedNode | undefined {
   if (node === undefined || !(isDown(node) || isDrained(node))) return undefined;
-  return `node ${nodeName(node)}, which is ${isDown(node) ? 'down' : 'drained'}`;
+  return { awaited: `node ${nodeName(node)}, which is ${isDown(node) ? 'down' : 'drained'}`, node };
 }

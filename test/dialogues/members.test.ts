@@ -67,18 +67,19 @@ describe.each([
   it('has a warning for one missing member, and a critical finding for two', async () => {
     await run('lose w3', 'advance 3m');
     const unknown = await findings();
-    expect(unknown).toMatch(/warning service-.*if this member is the primary, first make another.*data assign/);
-    expect(unknown).not.toContain('needs no restore');
+    expect(unknown).toMatch(/warning service-.*is the primary, first make another.*data restore --stack shop/);
+    expect(unknown).not.toContain('refill');
 
     await run('return w3', 'advance 1m', 'image patroni:4 start=5s', ...declare('patroni:4'), DEPLOY);
     await run('lose w3', 'advance 3m');
     const one = await findings();
-    expect(one).toMatch(/warning service-.*2 of the 3 members of db are healthy.*needs no restore.*data assign/);
-    expect(one).not.toMatch(/critical|data restore/);
+    expect(one).toMatch(/warning service-.*2 of the 3 members of db are healthy.*node add.*members refill.*--stack/);
+    expect(one).not.toMatch(/critical|data assign|backup/);
     await run('lose w2', 'advance 3m');
     const two = await findings();
     expect(two).toMatch(/critical service-.*1 of the 3 members of db is healthy/);
-    expect(two).not.toContain('needs no restore');
+    expect(two).toContain('add 2 nodes');
+    expect(two).not.toContain('refill');
   });
 
   it('lets a safe drain stop a member only while the others are healthy', async () => {

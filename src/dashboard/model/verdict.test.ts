@@ -25,7 +25,7 @@ function verdictOf(findings: readonly Partial<Finding>[], services = [WEB]): Ver
 
 describe('the verdict', () => {
   test('is OK if there are only notes, but not before the findings are read', () => {
-    expect(verdictOf([{ severity: 'note' }])).toEqual({ tone: 'ok', headline: 'Everything is OK', problems: [] });
+    expect(verdictOf([{ severity: 'note' }])).toMatchObject({ tone: 'ok', headline: 'Everything is OK', problems: [] });
     expect(verdictOf([], []).headline).toBe('The swarm is ready');
     expect(judge(swarmWith({ services: [WEB] }))).toMatchObject({ tone: 'note', headline: 'Checking the swarm' });
   });
@@ -47,6 +47,13 @@ describe('the verdict', () => {
     const lost = Array.from({ length: 6 }, () => ({ code: 'nodes-not-ready' as const }));
     expect(verdictOf(lost.slice(1)).problems).toHaveLength(5);
     expect(verdictOf([...lost, {}]).problems).toMatchObject([{ why: 'n0, n1, n2 and 3 more', href: '#/nodes' }, TOLD]);
+  });
+
+  test('lets a lost node stand for its consequences in the overview', () => {
+    const down = { severity: 'critical', what: 'db does not run', causeId: 'node:a' } as const;
+    const { headline, causes, problems } = verdictOf([down, { id: 'node:a', severity: 'warning' }]);
+    expect([headline, problems.length]).toEqual(['1 thing needs attention', 2]);
+    expect(causes).toMatchObject([{ key: 'node:a', severity: 'critical', why: expect.stringContaining(down.what) }]);
   });
 
   test('says first that there is no leader', () => {

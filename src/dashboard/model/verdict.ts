@@ -1,3 +1,4 @@
+import { withoutConsequences, type ShownFinding } from '../../api/finding-causes.js';
 import type { Finding } from '../../api/finding.js';
 import { captionOf } from '../../base/remedy.js';
 import { commandLine } from '../../base/shell.js';
@@ -42,18 +43,27 @@ export interface Verdict {
   readonly headline: string;
   /** Worst first. */
   readonly problems: readonly OpenFinding[];
+  /** The same for the overview, in which a lost node stands for all that follows from it. */
+  readonly causes: readonly OpenFinding[];
 }
 
 /** Presents the list of findings. */
 export function judge(swarm: Swarm, socket?: string): Verdict {
   const { program, findings } = swarm.health;
-  if (program === 'unknown') return { tone: 'note', headline: 'Checking the swarm', problems: [] };
+  if (program === 'unknown') return { tone: 'note', headline: 'Checking the swarm', problems: [], causes: [] };
+  const problems = listedProblems(findings, swarm, socket);
+  // Many lost nodes share one entry, which has no room for their consequences and remedies.
+  const areFew = findings.filter(isLostNode).length <= NODES_LISTED_MAX;
+  const causes = areFew ? listedProblems(withoutConsequences(findings), swarm, socket) : problems;
+  return { tone: problems[0]?.severity ?? 'ok', headline: headline(swarm, causes), problems, causes };
+}
+
+function listedProblems(findings: readonly ShownFinding[], swarm: Swarm, socket?: string): readonly OpenFinding[] {
   const lost = findings.filter(isLostNode);
-  const problems = findings.flatMap((finding) => {
+  return findings.flatMap((finding) => {
     if (lost.length <= NODES_LISTED_MAX || !isLostNode(finding)) return problemsOf(finding, swarm, socket);
     return finding === lost[0] ? [lostNodes(lost, finding.sinceMs, swarm)] : [];
   });
-  return { tone: problems[0]?.severity ?? 'ok', headline: headline(swarm, problems), problems };
 }
 
 function headline(swarm: Swarm, problems: readonly OpenFinding[]): string {
@@ -63,14 +73,14 @@ function headline(swarm: Swarm, problems: readonly OpenFinding[]): string {
   return swarm.services.size === 0 ? 'The swarm is ready' : 'Everything is OK';
 }
 
-function problemsOf(finding: Finding, swarm: Swarm, socket: string | undefined): readonly OpenFinding[] {
+function problemsOf(finding: ShownFinding, swarm: Swarm, socket: string | undefined): readonly OpenFinding[] {
   const { id: key, severity, what, sinceMs, nodeId: node, serviceId: service, taskId, event } = finding;
   if (severity === 'note') return [];
   const task = swarm.tasks.get(taskId ?? '');
   const href = hrefOf(finding, swarm);
   const about = { ...(node && { node }), ...(service && { service }), ...(task && { task: task.id }) };
   // The leader's explanation of a waiting task also names what a node lacks.
-  const why = task?.why ?? finding.why;
+  const why = [task?.why ?? finding.why, ...(finding.consequences ?? [])].join('; ');
   const steps = finding.steps.map((step) => ({
     caption: withSocket(captionOf(step), socket),
     ...(step.command && { line: commandLine(step.command, withSocket('swarmctl', socket)) }),

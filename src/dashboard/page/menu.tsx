@@ -16,7 +16,7 @@ export function Menu(props: {
   readonly viewer: Viewer | undefined;
 }): JSX.Element {
   const { route, verdict, viewer } = props;
-  const { tone, problems } = verdict;
+  const { tone, causes: problems } = verdict;
   const [isOpen, setOpen] = useState(false);
   useLayoutEffect(() => setOpen(false), [route]);
   const present = route.view === 'tasks' ? 'services' : route.view;

@@ -48,7 +48,7 @@ export function Unread(props: ViewProps): JSX.Element {
 }
 
 function Judgement({ swarm, nowMs, verdict, canAct }: ViewProps): JSX.Element {
-  const { tone, headline, problems } = verdict;
+  const { tone, headline, causes: problems } = verdict;
   return (
     <>
       <div class={`verdict ${tone}`}>

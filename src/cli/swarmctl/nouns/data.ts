@@ -1,6 +1,12 @@
 import { Option } from 'commander';
 
-import { DataVolumeSchema, msFromTimestamp, needsNewerLeader, type DataVolume } from '../../../api/index.js';
+import {
+  DataVolumeSchema,
+  msFromTimestamp,
+  needsNewerLeader,
+  warningInLine,
+  type DataVolume,
+} from '../../../api/index.js';
 import { argv, commandLine, humanSize, oneLine } from '../../../base/index.js';
 import {
   assignVolumes,
@@ -196,8 +202,10 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
   const node = await resolveReadyNode(session, flags.node);
   const request = { volumes: [...volumes], nodeId: node.id };
   const { consequences, losses } = await planAssignment(session, request);
-  for (const line of consequences) await session.note(oneLine(line));
+  await session.notes(consequences.filter((line) => warningInLine(line) === undefined));
+  await session.report.tell(consequences.filter((line) => warningInLine(line) !== undefined));
   await session.report.warnOfLosses(losses);
+  await session.report.settle();
   if (flags.yes !== true) await confirm(session, 'Assign?');
   await assignVolumes(session, request);
   for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);

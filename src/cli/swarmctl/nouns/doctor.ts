@@ -5,9 +5,11 @@ import {
   msFromDuration,
   msFromTimestamp,
   STOCK_OR_OLDER,
+  withoutConsequences,
   type Examination,
   type ExamineResponse,
   type Finding,
+  type ShownFinding,
 } from '../../../api/index.js';
 import {
   argv,
@@ -145,7 +147,8 @@ function renderDiagnosis(
 ): string {
   const { isVerbose, width } = session.report;
   const nowMs = session.clock.nowMs();
-  const worries = findings.filter(({ severity }) => severity !== 'note');
+  const listed = isVerbose ? findings : withoutConsequences(findings);
+  const worries = listed.filter(({ severity }) => severity !== 'note');
   const [gap] = [...paths.unchecked, ...paths.ways.unchecked];
   const hasGaps = gap !== undefined;
   const well = `The swarm is healthy.${hasGaps ? ' Some paths were not checked.' : ''}`;
@@ -155,7 +158,7 @@ function renderDiagnosis(
     renderFinding(caller, finding, nowMs, session.report),
   );
   if (isVerbose) return [`${verdict}\n`, examinedText(session, response, paths), ...shown].join('\n');
-  const notes = findings.filter(({ severity }) => severity === 'note');
+  const notes = listed.filter(({ severity }) => severity === 'note');
   const remarks = [...(hasGaps ? [`Not checked: ${gap}`] : []), ...notes.map(({ what }) => `Note: ${what}`)];
   const unlisted = remarks.length > NOTES_MAX ? ` and ${counted(remarks.length - NOTES_MAX, 'more note')}` : '';
   const size = `${counted(response.self?.nodes?.total || 1, 'node')}, ${counted(response.members.length + 1, 'manager')}`;
@@ -185,7 +188,7 @@ function commandOf({ command, flags: { socket, context }, environment }: Session
 /** Each command has a line of its own. The sentence of an older manager has its commands in it. */
 export function renderFinding(
   session: Pick<Session, 'command' | 'hinted'>,
-  { id, severity, what, why, steps, sinceMs, event }: Finding,
+  { id, severity, what, why, steps, sinceMs, event, consequences = [] }: ShownFinding,
   nowMs: number,
   { width, isVerbose } = { width: Infinity, isVerbose: true },
 ): string {
@@ -199,7 +202,8 @@ export function renderFinding(
     ...prose(`${at === 0 ? '  do:  ' : INDENT}${captionOf(step)}`),
     ...(step.command === undefined ? [] : [`${INDENT}  ${commandLine(step.command, session.command)}`]),
   ]);
-  const head = [`${MARKS[severity]}: ${oneLine(what)}${since}`, `  why: ${oneLine(why)}`];
+  const effects = consequences.map((text, at) => `${at === 0 ? '  so:  ' : INDENT}${oneLine(text)}`);
+  const head = [`${MARKS[severity]}: ${oneLine(what)}${since}`, `  why: ${oneLine(why)}`, ...effects];
   return `${[...head.flatMap(prose), ...lines].join('\n')}\n`;
 }
 

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import type { NodeSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, counted, oneLine, SwarmError } from '../../../base/index.js';
 import { drainAdvice } from '../../../features/data/client/node-advice.js';
-import { volumesOn, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
+import { memberAdviceFor, volumesOn, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
 import { volumesToDrain } from '../../../features/previews/client/drained-previews.js';
 import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
@@ -51,7 +51,7 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
         change: (spec: NodeSpec) => NodeSpec,
       ): Promise<void> => {
         await changeNode(session, given, change);
-        const { lines, remedies } = drainAdvice(volumes);
+        const { lines, remedies } = drainAdvice(volumes, await memberAdviceFor(session, volumes));
         if (lines.length > 0) await session.report.note(lines.map(oneLine).join('\n'), ...remedies);
       };
       const misplaced = (['to', 'plan', 'yes'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);

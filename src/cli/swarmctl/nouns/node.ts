@@ -15,8 +15,13 @@ import {
 } from '../../../api/index.js';
 import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
 import { listCopies } from '../../../features/data/client/copies.js';
-import { refusedRemovalAdvice, removalAdvice, removalLosses } from '../../../features/data/client/node-advice.js';
-import { volumesOn } from '../../../features/data/client/node-volumes.js';
+import {
+  refusedRemovalAdvice,
+  removalAdvice,
+  removalLosses,
+  type NodeAdvice,
+} from '../../../features/data/client/node-advice.js';
+import { memberAdviceFor, volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
@@ -133,11 +138,17 @@ async function remove(session: Session, given: string, force: boolean): Promise<
   try {
     await session.control.removeNode({ nodeId: node.id, force }, session.call);
   } catch (error) {
-    if (isSwarmError(error, Code.FAILED_PRECONDITION)) await session.notes(refusedRemovalAdvice(volumes));
+    if (isSwarmError(error, Code.FAILED_PRECONDITION))
+      await advise(session, refusedRemovalAdvice(volumes, await memberAdviceFor(session, volumes)));
     throw error;
   }
   await session.print(given);
-  await session.notes(removalAdvice(volumes));
+  await advise(session, removalAdvice(volumes, await memberAdviceFor(session, volumes)));
+}
+
+async function advise(session: Session, { lines, remedies }: NodeAdvice): Promise<void> {
+  await session.notes(lines);
+  if (remedies.length > 0) await session.report.result('', { next: remedies });
 }
 
 function addReaders(noun: Noun): void {

@@ -3,7 +3,7 @@ import { RestoreMode, type RestoredVolume, type RestoreRequest } from '../../../
 import { argv, commandLine, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { checkMembersOfRestore, isNodeLost } from '../../data/manager/index.js';
-import { fellowVolumes, isKnownToRefill } from '../../data/model/fellow-volumes.js';
+import { fellowVolumes } from '../../data/model/fellow-volumes.js';
 import { dataRecord } from '../../data/model/index.js';
 import { runsPatroni, serverOf } from '../model/database-server.js';
 import { chooseSnapshot, seriesInStack, type Snapshot } from '../model/index.js';
@@ -63,16 +63,6 @@ function tryToChoose(all: readonly Snapshot[], selector: SnapshotSelector): read
     if (isSwarmError(error)) return [];
     throw error;
   }
-}
-
-/**
- * Whether the other members are known to refill an empty volume, with newer data than any backup has. That needs a
- * majority of them with their files. Without that majority, the empty members could form a quorum of their own.
- */
-export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: ReadonlySet<string>): boolean {
-  const fellows = fellowVolumes(tx, volume);
-  const intact = fellows.filter((fellow) => !lost.has(fellow) && dataRecord(tx, fellow) !== undefined);
-  return isKnownToRefill(tx, volume) && 2 * intact.length > fellows.length + 1;
 }
 
 /** Refuses the switch to the restored files if it would harm a replicated group. */

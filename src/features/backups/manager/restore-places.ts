@@ -25,6 +25,7 @@ import {
   scratchName,
   volumeUsers,
 } from '../../data/model/index.js';
+import { otherMembersOn } from '../../data/model/member-nodes.js';
 import { volumeMountsOf } from '../model/index.js';
 import { placeOf } from './restore-records.js';
 
@@ -190,7 +191,7 @@ function placementRemedy(tx: ReadTransaction, nodeId: string, volumes: readonly 
   return `run ${commandLine([...argv`swarmctl node update ${nodeName(tx, nodeId)}`, ...flags])}`;
 }
 
-/** Finds a fellow volume, of another member of the replicated group, that is on the node or is being restored to it. */
+/** Finds another member of the replicated group on the node, or a fellow volume that is being restored to it. */
 function fellowOn(
   tx: ReadTransaction,
   nodeId: string,
@@ -199,7 +200,8 @@ function fellowOn(
 ): string | undefined {
   const nodeOf = (volume: string): string | undefined =>
     (placed.map(placeOf).find((place) => place.volume === volume) ?? dataRecord(tx, volume))?.nodeId;
-  return volumes.flatMap((volume) => fellowVolumes(tx, volume)).find((fellow) => nodeOf(fellow) === nodeId);
+  const fellow = volumes.flatMap((volume) => fellowVolumes(tx, volume)).find((one) => nodeOf(one) === nodeId);
+  return fellow ?? otherMembersOn(tx, nodeId, volumes)[0]?.name;
 }
 
 /**

@@ -16,7 +16,7 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { lossesOfFellows } from '../../data/model/fellow-volumes.js';
+import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
 import {
   BACKUP_LOAD_LABEL,
@@ -34,7 +34,6 @@ import { lossesOfRestore, withStateOfHome } from './restore-losses.js';
 import {
   checkGroups,
   choosePatroniFiles,
-  isRefilledByGroup,
   partialGroupWarnings,
   replacesPatroni,
   withPatroniSteps,

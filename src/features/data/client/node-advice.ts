@@ -5,39 +5,47 @@ import {
   type DataCopy,
   type DataLoss,
   type DataVolume,
+  type MemberAdvice,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
 import { DATA_LABEL, lossOf, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
+/** Lines about a node's volumes, and then what the user can do. */
+export interface NodeAdvice {
+  readonly lines: readonly string[];
+  readonly remedies: readonly { readonly text: string; readonly command?: string }[];
+}
+
 /** What a drain means for the node's volumes, and the commands that let their tasks run again. */
-export function drainAdvice(volumes: NodeVolumes) {
+export function drainAdvice(volumes: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
   const { node, recorded } = volumes;
   const name = shownNodeName(node);
-  const lines = recorded.map(({ name: volume, services }) =>
+  const lines = withoutMembers(recorded, members).map(({ name: volume, services }) =>
     services.length === 0
       ? `note: volume ${volume} stays on ${name}, and no service uses it`
       : `warning: volume ${volume} stays on ${name}, so ${listOf(services)} cannot run while the node is drained`,
   );
+  const all = [...unrecordedLines(volumes), ...lines];
+  if (members !== undefined) return withMembers(all, members, `${name} keeps ${listOf(members.volumes, Infinity)}`);
   const remedies = [
     { text: 'to run elsewhere', command: moveCommand(recorded) },
     { text: 'to run there again', command: commandLine(argv`swarmctl node activate ${name}`) },
   ];
-  return { lines: [...unrecordedLines(volumes), ...lines], remedies: recorded.length > 0 ? remedies : [] };
+  return { lines: all, remedies: recorded.length > 0 ? remedies : [] };
 }
 
 /**
  * Warns that the node's volumes would be lost. It is shown after the removal of the node was refused, because the user
  * may try `--force` next.
  */
-export function refusedRemovalAdvice({ node, recorded }: NodeVolumes): readonly string[] {
-  if (recorded.length === 0) return [];
+export function refusedRemovalAdvice({ node, recorded }: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
+  if (recorded.length === 0) return { lines: [], remedies: [] };
   const name = shownNodeName(node);
-  const volumes = listOf(recorded.map(withServices), Infinity);
+  const loss = `warning: a removal of ${name} would take the files of ${listOf(recorded.map(withServices), Infinity)} out of the swarm`;
+  if (members !== undefined) return { lines: [loss], remedies: remediesOf(members) };
   const first = nodeTrouble(node) === 'down' ? 'bring it back, and run' : 'run';
-  return [
-    `warning: a removal of ${name} would take the files of ${volumes} out of the swarm: first ${first} ${moveCommand(recorded)}`,
-  ];
+  return { lines: [`${loss}: first ${first} ${moveCommand(recorded)}`], remedies: [] };
 }
 
 /**
@@ -53,22 +61,46 @@ export function removalLosses(nodeId: string, copies: readonly DataCopy[]): read
 }
 
 /** What the removal of a node has meant for its volumes, and how to get the files back. */
-export function removalAdvice(volumes: NodeVolumes): readonly string[] {
+export function removalAdvice(volumes: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
   const { node, recorded } = volumes;
   const name = shownNodeName(node);
-  const lines = recorded.map((volume) => {
+  const lines = withoutMembers(recorded, members).map((volume) => {
     const restore = commandLine(argv`swarmctl data restore ${volume.name}`);
     const forget = commandLine(argv`swarmctl data forget ${volume.name}`);
     const choices = [
-      ...(volume.backupJob ? [`to restore its backup: ${restore}`] : []),
+      ...(volume.backupJob && members === undefined ? [`to restore its backup: ${restore}`] : []),
       ...(volume.services.length === 0 ? [`if you do not need it: ${forget}`] : []),
     ];
     const loss = volume.services.length === 0 ? '' : `, so ${listOf(volume.services)} cannot run`;
     return [`warning: volume ${volume.name} has left the swarm with ${name}${loss}`, ...choices].join('; ');
   });
+  const all = [...unrecordedLines(volumes), ...lines];
+  if (members !== undefined)
+    return withMembers(all, members, `${name} has taken ${listOf(members.volumes, Infinity)} out of the swarm`);
   const assign = commandLine(argv`swarmctl data assign ${recorded.map((one) => one.name)} --node NODE`);
   const remedy = `if that machine still has the files, let it join again, and run ${assign}`;
-  return [...unrecordedLines(volumes), ...lines, ...(recorded.length > 0 ? [remedy] : [])];
+  return { lines: [...all, ...(recorded.length > 0 ? [remedy] : [])], remedies: [] };
+}
+
+function withoutMembers(volumes: readonly DataVolume[], members: MemberAdvice | undefined): readonly DataVolume[] {
+  return volumes.filter(({ name }) => members?.volumes.includes(name) !== true);
+}
+
+/** @param fact what has happened to the members' volumes. */
+function withMembers(lines: readonly string[], members: MemberAdvice, fact: string): NodeAdvice {
+  const groups = members.groupsWithoutMajority;
+  const line =
+    groups.length === 0
+      ? `note: ${fact}, and the other members carry on`
+      : `warning: ${fact}, and too few other members of ${listOf(groups)} are healthy for a majority`;
+  return { lines: [...lines, line], remedies: remediesOf(members) };
+}
+
+function remediesOf({ steps }: MemberAdvice): NodeAdvice['remedies'] {
+  return steps.map(({ sentence, command }) => ({
+    text: sentence.replace(/:$/, ''),
+    ...(command.length > 0 && { command: commandLine(command) }),
+  }));
 }
 
 function unrecordedLines({ node, unrecorded }: NodeVolumes): readonly string[] {

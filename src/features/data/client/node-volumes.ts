@@ -1,4 +1,4 @@
-import { isOnNode, isRunnable, type DataVolume, type Node } from '../../../api/index.js';
+import { isOnNode, isRunnable, type DataVolume, type MemberAdvice, type Node } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { localVolumesOf, sourcesWith } from '../model/index.js';
@@ -40,4 +40,17 @@ export async function recordedVolumes({ data, call }: Connection): Promise<reado
     if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return [];
     throw error;
   }
+}
+
+/** The leader's advice for the members of replicated groups on a node. Undefined if it has none, or does not tell. */
+export async function memberAdviceFor(
+  { data, call }: Connection,
+  volumes: NodeVolumes,
+): Promise<MemberAdvice | undefined> {
+  if (volumes.recorded.length === 0) return undefined;
+  // The node may have been the leader, or the one that this command asks. Its drain or removal has succeeded anyway.
+  const answer = await data.listData({ adviceNodeId: volumes.node.id }, call).catch((error: unknown) => {
+    if (!isSwarmError(error, Code.UNAVAILABLE)) throw error;
+  });
+  return answer?.memberAdvice;
 }

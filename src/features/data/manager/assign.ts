@@ -12,6 +12,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
+import { memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { lossesOfFellows } from '../model/fellow-volumes.js';
 import {
@@ -33,12 +34,13 @@ import {
   withOtherFiles,
   type KnownCopy,
 } from '../model/index.js';
+import { otherMembersOn } from '../model/member-nodes.js';
 import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn } from './rules.js';
+import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
 import { evict } from './users.js';
 
 /**
@@ -60,6 +62,7 @@ export async function assign(
   if (request.dryRun) {
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
     consequences.push(...obstacles.map((obstacle) => `Tasks will wait, because ${obstacle}.`));
+    consequences.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)));
     const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     return { consequences, losses: deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)) };
   }
@@ -85,6 +88,15 @@ export async function assign(
   });
   deps.log.info({ volumes, 'node.id': nodeId }, 'assigned volumes');
   return { consequences, losses: [] };
+}
+
+/** A member may always run where its volumes are, so nothing else keeps it off the node of another member. */
+function sharedNodeWarnings(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
+  const node = nodeName(tx, nodeId);
+  return otherMembersOn(tx, nodeId, withCompanions(tx, volumes)).map(
+    ({ name, service }) =>
+      `warning: ${node} has ${name}, another member of ${memberOf(service)}: the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`,
+  );
 }
 
 /** The record of a spread service's volume must give way when each node needs its own copy. */

@@ -29,6 +29,7 @@ import { planDrain } from './drain-plan.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
+import { memberAdvice } from './node-remedy.js';
 import { deleteOldCopy, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
@@ -96,11 +97,16 @@ export class DataServer implements Component {
           this.#listing.list(request, signal),
           request.withOldCopies ? this.#copies.find({}, QUICK_SEARCH, signal) : undefined,
         ]);
-        if (found === undefined) return { volumes };
+        const advice =
+          request.adviceNodeId === ''
+            ? undefined
+            : store.view((tx) => memberAdvice(tx, request.adviceNodeId, this.#deps.lastBackups(tx)));
+        if (found === undefined) return { volumes, memberAdvice: advice };
         const copies = Map.groupBy(found.copies.map(forClients), ({ volume }) => volume);
         return {
           volumes: volumes.map((volume) => ({ ...volume, copies: copies.get(volume.name) ?? [] })),
           oldCopies: store.view((tx) => oldCopiesIn(tx, found, '', clock.nowMs())),
+          memberAdvice: advice,
         };
       },
       listCopies: async (request, { signal }) => {

@@ -41,11 +41,13 @@ import {
 import type { LastBackupLookup } from '../model/last-backup.js';
 import { newerCopyFindings } from './copy-findings.js';
 import { leftFinding } from './left-databases.js';
+import { membersOn } from './member-remedy.js';
+import { remedyForNode } from './node-remedy.js';
 import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { serverFindings } from './server-findings.js';
-import { troubleFinding } from './troubles.js';
+import { strandedFindingId, troubleFinding } from './troubles.js';
 import { isDeclaredAs } from './users.js';
 
 /**
@@ -86,7 +88,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
       ])
       .filter((finding) => finding !== undefined),
     ...collectedFindings(tx),
-    ...strandedFindings(tx, records, users, nowMs),
+    ...strandedFindings(tx, records, { users, backupOf }, nowMs),
   ];
 }
 
@@ -257,7 +259,7 @@ function copyFinding(record: DataRecord, users: VolumeUsers): Finding | undefine
 function strandedFindings(
   tx: ReadTransaction,
   records: readonly DataRecord[],
-  users: VolumeUsers,
+  { users, backupOf }: { readonly users: VolumeUsers; readonly backupOf: LastBackupLookup },
   nowMs: number,
 ): readonly Finding[] {
   return [...Map.groupBy(records, ({ nodeId }) => nodeId)].flatMap(([nodeId, own]): Finding | [] => {
@@ -277,7 +279,7 @@ function strandedFindings(
         users.declaring(volume).some(({ id }) => tx.find('task', by.service(id)).some(isRunnable)),
       );
     return {
-      id: `data-node:${nodeId}`,
+      id: strandedFindingId(nodeId),
       severity: stopsTasks ? 'warning' : 'note',
       code: 'data-stranded',
       subject: home,
@@ -290,6 +292,7 @@ function strandedFindings(
             argv`swarmctl data move ${volumes} --to NODE`,
           )
         : remedy(`bring ${home} back`, 'if it is lost, see the last backups:', argv`swarmctl data ls`)),
+      ...(membersOn(tx, nodeId).some((member) => member.volumes.length > 0) && remedyForNode(tx, nodeId, backupOf)),
       sinceMs: nowMs,
       nodeId,
     };

@@ -2,9 +2,11 @@
 export { dataFindings } from './findings.js';
 export { databasesLeftBy } from './left-databases.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
-export { finalRefusal, isFinalRefusal, isNodeLost, type Replacer, type Arrival } from './replacer.js';
+export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';
-export { dataRemedy } from './troubles.js';
+export { isNodeLost } from '../model/index.js';
+export { remedyForNode, removalRemedy } from './node-remedy.js';
+export { dataCauseId, dataRemedy } from './troubles.js';
 export { DataServer } from './data-server.js';
 export { checkMembersOfRestore } from './member-moves.js';

@@ -22,8 +22,8 @@ import {
   dataResourceName,
   departure,
   isMoving,
+  isNodeLost,
   lastServer,
-  nodeTrouble,
   putDataRecord,
   servicesOf,
   tasksOfVolume,
@@ -231,12 +231,6 @@ export function finalRefusal(message: string): SwarmError {
 
 export function isFinalRefusal(error: unknown): error is SwarmError {
   return isSwarmError(error) && error.details['kind'] === 'final';
-}
-
-/** Whether the node is down or removed. */
-export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
-  const trouble = nodeTrouble(tx.get('node', nodeId));
-  return trouble === 'down' || trouble === 'removed';
 }
 
 /**

@@ -2,6 +2,7 @@ import {
   isOnNode,
   isRunnable,
   nameOf,
+  nodeFindingId,
   VolumeTrouble,
   type DataRecord,
   type Finding,
@@ -14,16 +15,20 @@ import {
   checkOf,
   copiesOf,
   dataOfTask,
+  dataRecords,
   homeName,
+  isNodeLost,
   needsCopyOnEachNode,
   nodeTrouble,
   rejoinedAs,
   servicesOf,
   type VolumeUsers,
 } from '../model/index.js';
-import { fellowVolumes, isKnownToRefill, NOT_AS_PRIMARY } from '../model/fellow-volumes.js';
 import { departedMs } from '../model/found-copies.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
+import { memberPlaces, membersMounting, type MemberPlace } from '../model/member-nodes.js';
+import { additionRemedy, replacementRemedy } from './member-remedy.js';
+import { hasRejoined, remedyForNode, removalRemedy } from './node-remedy.js';
 import { withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
@@ -48,15 +53,18 @@ export function troubleFinding(
   nowMs: number,
 ): Finding | undefined {
   const { volume, nodeId } = record;
-  const about = { id: `data-volume:${volume}`, subject: volume, sinceMs: nowMs, nodeId };
+  const about = { id: volumeFindingId(volume), subject: volume, sinceMs: nowMs, nodeId };
   const isMounted = users.of(volume).length > 0;
-  const trouble = isMounted ? (volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record)) : undefined;
+  const trouble = isMounted
+    ? (volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record, backupOf))
+    : undefined;
   const severity = isMounted && !hasOtherCopies(tx, volume) ? 'critical' : 'warning';
   if (trouble !== undefined) return { ...trouble, ...about, severity };
   if (tx.get('node', nodeId) !== undefined) return undefined;
-  const lost = nodeRemoved(record, isMounted, backupOf(volume) !== undefined);
-  const advice = refillAdvice(tx, volume, 'NODE') ?? remedy(primaryAdvice(tx, volume), lost);
-  return { ...lost, ...about, severity, ...advice };
+  const lost = { ...nodeRemoved(record, isMounted, backupOf(volume) !== undefined), ...about, severity } as const;
+  if (!isMounted) return lost;
+  const causeId = volumeCauseId(tx, record);
+  return { ...lost, ...remedyForNode(tx, nodeId, backupOf), ...(causeId && causeId !== about.id && { causeId }) };
 }
 
 function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean): Trouble {
@@ -79,10 +87,46 @@ function nodeRemoved(record: DataRecord, isMounted: boolean, hasBackup: boolean)
 export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: LastBackupLookup): Remedy | undefined {
   for (const record of dataOfTask(tx, task)) {
     const found =
-      volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record) ?? nodeRemedy(tx, record, backupOf);
+      volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record, backupOf) ?? nodeRemedy(tx, record, backupOf);
     if (found !== undefined) return remedy(found);
   }
-  return fullNodeRemedy(tx, task);
+  return fullNodeRemedy(tx, task) ?? homelessRemedy(tx, task);
+}
+
+/** The id of the finding about the node for whose volumes the task waits. Its remedy covers the task. */
+export function dataCauseId(tx: ReadTransaction, task: Task): string | undefined {
+  const [record] = task.nodeId === '' ? dataOfTask(tx, task) : [];
+  return record && volumeCauseId(tx, record);
+}
+
+function volumeCauseId(tx: ReadTransaction, record: DataRecord): string | undefined {
+  const { nodeId } = record;
+  if (hasRejoined(tx, record)) return volumeFindingId(record.volume);
+  const trouble = nodeTrouble(tx.get('node', nodeId));
+  if (trouble === 'down') return nodeFindingId(nodeId);
+  if (trouble === 'drained') return strandedFindingId(nodeId);
+  if (trouble !== 'removed') return undefined;
+  // A removed node has no finding of its own, so that of its first volume stands for it.
+  const first = dataRecords(tx).find(
+    (one) => one.nodeId === nodeId && !checkOf(one)?.trouble && servicesOf(tx, [one.volume]).length > 0,
+  );
+  return first && volumeFindingId(first.volume);
+}
+
+function volumeFindingId(volume: string): string {
+  return `data-volume:${volume}`;
+}
+
+export function strandedFindingId(nodeId: string): string {
+  return `data-node:${nodeId}`;
+}
+
+/** For a member without volumes, which takes any node that is free. */
+function homelessRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
+  const service = tx.get('service', task.serviceId);
+  if (service === undefined || task.nodeId !== '' || dataOfTask(tx, task).length > 0) return undefined;
+  const waiting = memberPlaces(tx, service).filter(({ nodeId }) => nodeId === '' || isNodeLost(tx, nodeId));
+  return additionRemedy(tx, waiting);
 }
 
 /**
@@ -136,14 +180,8 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: 'its files are not there any more, and no task starts without them unless you say so',
-    ...(refillAdvice(tx, volume, home) ??
-      remedy(
-        primaryAdvice(tx, volume),
-        backupAdvice(volume, backupOf(volume)),
-        olderCopyAdvice(tx, record, home),
-        own,
-        accept,
-      )),
+    ...(memberRemedy(tx, record, backupOf) ??
+      remedy(backupAdvice(volume, backupOf(volume)), olderCopyAdvice(tx, record, home), own, accept)),
   };
 }
 
@@ -171,14 +209,15 @@ function olderCopyAdvice(tx: ReadTransaction, { volume }: DataRecord, home: stri
   return remedy(`if ${name} still has its older copy, to go back to that:`, assignCommand(tx, volume, name));
 }
 
-function rejoinedTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+function rejoinedTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Trouble | undefined {
   const name = rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all()));
   if (name === undefined) return undefined;
   return {
     code: 'data-node-rejoined',
     what: `volume ${record.volume} is on an earlier node named ${name}`,
     why: `${name} has rejoined the swarm, and may be another machine; the volume's tasks wait for the earlier node`,
-    ...remedy(`to continue with what ${name} has:`, assignCommand(tx, record.volume, name)),
+    ...(memberRemedy(tx, record, backupOf) ??
+      remedy(`to continue with what ${name} has:`, assignCommand(tx, record.volume, name))),
   };
 }
 
@@ -186,7 +225,8 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   const node = tx.get('node', record.nodeId);
   const trouble = nodeTrouble(node);
   const home = homeName(record, node);
-  if (trouble === 'drained' || trouble === 'paused') {
+  if (node !== undefined && (trouble === 'drained' || trouble === 'paused')) {
+    if (membersTiedTo(tx, record).length > 0) return remedyForNode(tx, node.id, backupOf);
     return remedy(
       argv`swarmctl node activate ${home}`,
       'or move the data elsewhere:',
@@ -198,11 +238,10 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   const restore =
     backupAdvice(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
   const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
-  const fromMembers = refillAdvice(tx, volume, 'NODE');
-  if (fromMembers !== undefined) return remedy(state, fromMembers);
+  const ofMembers = memberRemedy(tx, record, backupOf);
+  if (ofMembers !== undefined) return remedy(state, node && removalRemedy(tx, node), ofMembers);
   return remedy(
     state,
-    primaryAdvice(tx, volume),
     restore,
     'this continues without a restore, and starts EMPTY unless NODE has the files:',
     assignCommand(tx, volume, 'NODE'),
@@ -217,22 +256,15 @@ function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
   return servicesOf(tx, [volume]).some((service) => hasMajority(membersWith(service, objectsIn(tx))));
 }
 
-/**
- * The advice to start empty and let the other members of a replicated group fill the volume. They have newer data than
- * any backup, and a restored member could disagree with them.
- */
-function refillAdvice(tx: ReadTransaction, volume: string, node: string): Remedy | undefined {
-  if (!isKnownToRefill(tx, volume) || !hasOtherCopies(tx, volume)) return undefined;
-  return remedy(
-    'the other members have its data, so it needs no restore; to start with an empty volume that they fill again:',
-    assignCommand(tx, volume, node),
-  );
+/** For a lost volume. Undefined unless a member of a replicated group needs it. */
+function memberRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Remedy | undefined {
+  const members = membersTiedTo(tx, record);
+  return members.length === 0 ? undefined : replacementRemedy(tx, members, backupOf);
 }
 
-/** For a member of a group that the swarm cannot know to refill it. */
-function primaryAdvice(tx: ReadTransaction, volume: string): string | undefined {
-  if (isKnownToRefill(tx, volume) || fellowVolumes(tx, volume).length === 0) return undefined;
-  return `the other members of its group may have its data; if this member is the primary, ${NOT_AS_PRIMARY}`;
+/** The members that mount the volume, or that share their node with a service that does. */
+function membersTiedTo(tx: ReadTransaction, { volume }: DataRecord): readonly MemberPlace[] {
+  return membersMounting(tx, withCompanions(tx, [volume]));
 }
 
 /** The command that assigns the volume to a node, together with those that are mounted with it. */

@@ -11,6 +11,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { argv, commandLine, type Random } from '../../../base/index.js';
+import { memberOf } from '../../../specs/members.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
 import { asksForRecord, dataOfTask, dataRecord, recordVolume } from './data-records.js';
@@ -119,7 +120,12 @@ export class DataPlaces {
     const home = this.nodeOf(nodeId);
     const rejoinedName = rejoinedAs(first, home?.node, () => this.nodes().map(({ node }) => node));
     if (rejoinedName !== undefined) {
-      return `its volume ${volume} is on an earlier node named ${rejoinedName}: see ${commandLine(argv`swarmctl data assign ${volume} --node ${rejoinedName}`)}`;
+      const service = this.#services.get(task.serviceId);
+      const command =
+        service !== undefined && memberOf(service) !== undefined
+          ? argv`swarmctl cluster doctor`
+          : argv`swarmctl data assign ${volume} --node ${rejoinedName}`;
+      return `its volume ${volume} is on an earlier node named ${rejoinedName}: see ${commandLine(command)}`;
     }
     if (home === undefined) {
       return `${this.#where(first)}, which has left the swarm: see swarmctl cluster doctor`;

@@ -13,7 +13,7 @@ import {
 import type { Random } from '../../../base/index.js';
 import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { DATA_KIND, dataRecordIn, dataResource, dataResourceName } from './data-record.js';
+import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, nodeTrouble } from './data-record.js';
 import {
   isPerSlot,
   localVolumesOf,
@@ -179,4 +179,10 @@ export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'
   });
   const [nodeId = '', ...others] = new Set(records.map((record) => record.nodeId));
   return others.length === 0 ? nodeId : '';
+}
+
+/** Whether the node is down or removed. */
+export function isNodeLost(tx: ReadTransaction, nodeId: string): boolean {
+  const trouble = nodeTrouble(tx.get('node', nodeId));
+  return trouble === 'down' || trouble === 'removed';
 }

@@ -36,6 +36,16 @@ export function isKnownToRefill(tx: ReadTransaction, volume: string): boolean {
   return dataRecord(tx, volume)?.database === 'etcd' || servicesOf(tx, [volume]).some(startsPatroni);
 }
 
+/**
+ * Whether the other members are known to refill an empty volume, with newer data than any backup has. That needs a
+ * majority of them with their files. Without that majority, the empty members could form a quorum of their own.
+ */
+export function isRefilledByGroup(tx: ReadTransaction, volume: string, lost: ReadonlySet<string>): boolean {
+  const fellows = fellowVolumes(tx, volume);
+  const intact = fellows.filter((fellow) => !lost.has(fellow) && dataRecord(tx, fellow) !== undefined);
+  return isKnownToRefill(tx, volume) && 2 * intact.length > fellows.length + 1;
+}
+
 export function startsPatroni({ spec }: Service): boolean {
   const { image = '', command = [], args = [], env = [] } = containerOfSpec(spec?.task) ?? {};
   const isStarted = [...command, ...args].some((word) => /(^|[\s/])patroni(\s|$)/.test(word));

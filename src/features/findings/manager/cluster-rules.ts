@@ -1,6 +1,8 @@
 import {
   hasEnded,
+  isDown,
   msFromTimestamp,
+  nodeFindingId,
   nodeName,
   NodeRole,
   NodeStatus_State,
@@ -18,7 +20,10 @@ import { lossesUnder, olderManagers } from '../../labels/model/label-losses.js';
 import { olderManagersWords } from '../../../specs/older-managers.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
+import { lastBackups } from '../../backups/model/index.js';
+import { remedyForNode, removalRemedy } from '../../data/manager/index.js';
 import { loginLosses } from '../../logins/model/index.js';
+import { stoppedManagerRemedy } from '../../operator/manager/index.js';
 import { JOIN_FAILURE_LABEL } from '../../operator/model/labels.js';
 
 /** After an election, the state of every node is unknown until it has found the new leader. */
@@ -78,7 +83,7 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
   const subject = nodeName(node);
   return [
     {
-      id: `node:${node.id}`,
+      id: nodeFindingId(node.id),
       severity: 'warning',
       code: 'nodes-not-ready',
       subject,
@@ -92,14 +97,17 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
             'if all managers have new addresses, set those first, and then run on this node:',
             argv`swarmd set-address --manager ${leader.addr}`,
           ),
-        'if it is permanently gone:',
-        ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${node.id}`, 'then']),
-        argv`swarmctl node rm --force ${node.id}`,
+        node.managerStatus !== undefined && stoppedManagerRemedy(hasAutolock(tx)),
+        isDown(node) ? remedyForNode(tx, node.id, lastBackups(tx)) : removalRemedy(tx, node),
       ),
       sinceMs,
       nodeId: node.id,
     },
   ];
+}
+
+function hasAutolock(tx: ReadTransaction): boolean {
+  return tx.find('cluster', by.all())[0]?.spec?.encryptionConfig?.autoLockManagers === true;
 }
 
 function joinFindings(node: Node): readonly Finding[] {

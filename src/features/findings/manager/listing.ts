@@ -1,4 +1,4 @@
-import { SEVERITY_ORDER, type Finding } from '../../../api/index.js';
+import { worseFirst, type Finding } from '../../../api/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
 
 /** Codes that are a later stage of another problem, and so keep its id. */
@@ -33,7 +33,13 @@ export function superseded(earlier: readonly Finding[], later: readonly Finding[
  */
 export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
   const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
-  const all = found.map((finding) => ({ ...finding, sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs) }));
+  const ids = new Set(found.map(({ id }) => id));
+  const all = found.map(({ causeId, ...finding }) => ({
+    ...finding,
+    // A manager stops answering some seconds before its node counts as down.
+    ...(causeId !== undefined && ids.has(causeId) && { causeId }),
+    sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs),
+  }));
   const starts = new Map(all.map(({ id, sinceMs }) => [id, sinceMs]));
   const placeOf = ({ sinceMs, follows = [] }: Finding): number =>
     follows.reduce((ms, id) => Math.max(ms, starts.get(id) ?? ms), sinceMs);
@@ -44,8 +50,4 @@ export function listed(found: readonly Finding[], before: readonly Finding[]): r
 /** Adds findings to a manager's list. The list keeps its order, because only the manager knows the causes of each. */
 export function listedWith(list: readonly Finding[], more: readonly Finding[]): readonly Finding[] {
   return [...list, ...more].sort(worseFirst);
-}
-
-function worseFirst(a: Finding, b: Finding): number {
-  return SEVERITY_ORDER.indexOf(a.severity) - SEVERITY_ORDER.indexOf(b.severity);
 }

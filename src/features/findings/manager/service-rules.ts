@@ -52,7 +52,7 @@ import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
-import { lostNodeRemedy } from './lost-node.js';
+import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
 import { preparationCause, usedAttemptsCause } from './replica-waits.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
@@ -159,7 +159,12 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     (isRunnable(task) || hasCurrentSpec(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
-  const cause = { sinceMs, ...withWait(withUpdate(withReplica(causeIn(task, facts), idle, facts), facts), facts) };
+  const causeId = lostNodeCauseId(facts, idle);
+  const cause = {
+    sinceMs,
+    ...withWait(withUpdate(withReplica(causeIn(task, facts), idle, facts), facts), facts),
+    ...(causeId !== undefined && { causeId }),
+  };
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };

@@ -56,7 +56,9 @@ export async function readFindings(
 
 export function findingFrom(listed: ListedFinding): Finding {
   const { id, severity, code, subject, what, why, action, since, nodeId, serviceId, taskId, stack, event } = listed;
-  const optional = Object.entries({ nodeId, serviceId, taskId, stack, event }).filter(([, text]) => text !== '');
+  const optional = Object.entries({ nodeId, serviceId, taskId, stack, event, causeId: listed.causeId }).filter(
+    ([, text]) => text !== '',
+  );
   return {
     id,
     severity: severity === 'critical' || severity === 'note' ? severity : 'warning',

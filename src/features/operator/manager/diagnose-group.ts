@@ -1,4 +1,4 @@
-import type { Examination, ExamineResponse, MemberExamination } from '../../../api/index.js';
+import { nodeFindingId, type Examination, type ExamineResponse, type MemberExamination } from '../../../api/index.js';
 import { argv, counted, remedy, type Remedy } from '../../../base/index.js';
 import { diagnoseCause } from './diagnose-cause.js';
 import type { Diagnosis, ManagerReport } from './diagnosis.js';
@@ -88,6 +88,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
     ];
   }
   if (reachable === needed && total > 1) {
+    const silent = reports.find(({ answers }) => !answers);
     return [
       {
         severity: 'warning',
@@ -98,6 +99,7 @@ function quorum(self: Examination, reports: readonly ManagerReport[]): readonly 
         ...addManager(
           reachable < total ? 'bring back the managers that do not answer, or replace them:' : 'add a manager:',
         ),
+        ...(silent && { causeId: nodeFindingId(silent.nodeId) }),
       },
     ];
   }
@@ -165,15 +167,17 @@ function managerCount(reports: readonly ManagerReport[]): readonly Diagnosis[] {
 function unreachable(
   { name, nodeId, error, raftId }: ManagerReport,
   reports: readonly ManagerReport[],
-  { autolock }: Examination,
+  self: Examination,
 ): Diagnosis {
   const others = reports.filter((report) => report.answers && report.raftId !== raftId).length;
   const remain = others > Math.floor(reports.length / 2);
+  const hostname = hostnameOf(self, nodeId);
+  const node = self.seen.filter((member) => member.hostname === hostname).length === 1 ? hostname : nodeId;
   const removal = remedy(
     'if it is permanently lost:',
-    argv`swarmctl node demote ${nodeId}`,
+    argv`swarmctl node demote ${node}`,
     'then',
-    argv`swarmctl node rm --force ${nodeId}`,
+    argv`swarmctl node rm --force ${node}`,
   );
   return {
     severity: 'warning',
@@ -183,12 +187,20 @@ function unreachable(
     why: 'it does not count towards the quorum',
     ...remedy(
       'start it, or check the network path to its port',
-      'if its log reports damage or lost entries, run there:',
-      argv`swarmd recover`,
-      autolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
+      stoppedManagerRemedy(self.autolock),
       remain && removal,
     ),
+    causeId: nodeFindingId(nodeId),
   };
+}
+
+/** What else can keep a manager from answering. */
+export function stoppedManagerRemedy(hasAutolock: boolean): Remedy {
+  return remedy(
+    'if its log reports damage or lost entries, run there:',
+    argv`swarmd recover`,
+    hasAutolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
+  );
 }
 
 /** One note for all managers if autolock is on. Managers whose keys differ get findings of their own. */

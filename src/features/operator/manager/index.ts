@@ -6,7 +6,7 @@ export type { BackupContents } from './backup-pieces.js';
 export { readBackup, type ReadBackup } from './backup-reader.js';
 export { sealedBackup, writeBackup } from './backup-writer.js';
 export { diagnose, type Diagnosis } from './diagnose.js';
-export { hostnameOf } from './diagnose-group.js';
+export { hostnameOf, stoppedManagerRemedy } from './diagnose-group.js';
 export { named } from './diagnosis.js';
 export { DiskMeter } from './disk-meter.js';
 export type { ManagerFigures, SecurityFacts } from './examine.js';

@@ -1,0 +1,109 @@
+// What to do about all that waits for one node. One lost node has one remedy, however many volumes it has.
+import {
+  create,
+  isDown,
+  MemberAdviceSchema,
+  nodeArgument,
+  reportedRemedy,
+  stackOf,
+  type DataRecord,
+  type MemberAdvice,
+  type Node,
+} from '../../../api/index.js';
+import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
+import { membersWith, objectsIn } from '../../../specs/member-health.js';
+import { hasMajorityWithout } from '../../../specs/member-rule.js';
+import { memberOf } from '../../../specs/members.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { dataRecords, isNodeLost, rejoinedAs, volumeUsers } from '../model/index.js';
+import type { LastBackupLookup } from '../model/last-backup.js';
+import type { MemberPlace } from '../model/member-nodes.js';
+import { departureRemedy, membersOn, replacementRemedy } from './member-remedy.js';
+import { withCompanions } from './rules.js';
+
+/** How to continue without a node, or, if it is only drained, with it. It covers the node's members and its volumes. */
+export function remedyForNode(tx: ReadTransaction, nodeId: string, backupOf: LastBackupLookup): Remedy {
+  const node = tx.get('node', nodeId);
+  const members = membersOn(tx, nodeId);
+  if (node !== undefined && !isDown(node)) return departureRemedy(tx, node, members);
+  return remedy(
+    node && removalRemedy(tx, node),
+    members.length > 0 && replacementRemedy(tx, members, backupOf),
+    ...otherVolumes(tx, nodeId, members).map((volumes) => volumesRemedy(tx, volumes, node === undefined, backupOf)),
+  );
+}
+
+export function removalRemedy(tx: ReadTransaction, node: Node): Remedy {
+  const name = nodeArgument(node, tx.find('node', by.all()));
+  return remedy(
+    'if it is permanently gone:',
+    ...(node.managerStatus === undefined ? [] : [argv`swarmctl node demote ${name}`, 'then']),
+    argv`swarmctl node rm --force ${name}`,
+  );
+}
+
+/** What `node drain` and `node rm` say about the node's members. Undefined if none of them has a volume there. */
+export function memberAdvice(
+  tx: ReadTransaction,
+  nodeId: string,
+  backupOf: LastBackupLookup,
+): MemberAdvice | undefined {
+  const members = membersOn(tx, nodeId).filter(({ volumes }) => volumes.length > 0);
+  if (members.length === 0) return undefined;
+  const endangered = members.filter(({ service }) => {
+    const group = membersWith(service, objectsIn(tx));
+    return !hasMajorityWithout(
+      group.filter((member) => member.nodeId === nodeId),
+      group,
+    );
+  });
+  return create(MemberAdviceSchema, {
+    volumes: members.flatMap(({ volumes }) => volumes),
+    groupsWithoutMajority: [...new Set(endangered.flatMap(({ service }) => memberOf(service) ?? []))],
+    steps: reportedRemedy(remedyForNode(tx, nodeId, backupOf)).steps,
+  });
+}
+
+/** The mounted volumes of a lost node that the remedy for its members does not cover, by stack. */
+function otherVolumes(tx: ReadTransaction, nodeId: string, members: readonly MemberPlace[]): readonly string[][] {
+  const users = volumeUsers(tx);
+  const withVolumes = members.filter(({ volumes }) => volumes.length > 0);
+  const restoredStacks = withVolumes.flatMap(({ service }) => stackOf(service.spec) ?? []);
+  const ofMembers = withCompanions(
+    tx,
+    withVolumes.flatMap(({ volumes }) => volumes),
+  );
+  const stackOfVolume = (volume: string): string =>
+    users.declaring(volume).flatMap(({ spec }) => stackOf(spec) ?? [])[0] ?? '';
+  const volumes = dataRecords(tx)
+    .filter((record) => record.nodeId === nodeId && !hasRejoined(tx, record))
+    .map(({ volume }) => volume)
+    .filter((volume) => users.of(volume).length > 0 && !ofMembers.includes(volume))
+    .filter((volume) => !restoredStacks.includes(stackOfVolume(volume)));
+  return [...Map.groupBy(volumes, stackOfVolume).values()];
+}
+
+/** Such a volume has a finding and a remedy of its own. */
+export function hasRejoined(tx: ReadTransaction, record: DataRecord): boolean {
+  const isLost = isNodeLost(tx, record.nodeId);
+  return isLost && rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all())) !== undefined;
+}
+
+function volumesRemedy(
+  tx: ReadTransaction,
+  volumes: readonly string[],
+  isRemoved: boolean,
+  backupOf: LastBackupLookup,
+): Remedy {
+  const assign = (some: readonly string[]) => argv`swarmctl data assign ${withCompanions(tx, some)} --node NODE`;
+  const backedUp = volumes.filter((volume) => backupOf(volume) !== undefined);
+  const sentence = backedUp.length === 1 ? 'to restore its backup:' : 'to restore their backups:';
+  const restore = backedUp.length > 0 && remedy(sentence, argv`swarmctl data restore ${backedUp}`);
+  if (isRemoved)
+    return remedy('if that machine still has the files, let it join again, and run', assign(volumes), restore);
+  // A restore also covers the volumes that are mounted together with the named ones.
+  const covered = withCompanions(tx, backedUp);
+  const others = volumes.filter((volume) => !covered.includes(volume));
+  const start = `no job backs up ${listOf(others)}; this starts EMPTY unless NODE has the files:`;
+  return remedy(restore, others.length > 0 && remedy(start, assign(others)));
+}

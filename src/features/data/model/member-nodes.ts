@@ -1,0 +1,78 @@
+// The nodes of a replicated group's members. A member keeps the node of its volumes while it does not run.
+import { isOnNode, isRunnable, nameOf, type Node, type Service } from '../../../api/index.js';
+import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { fellowMembers, memberCount, memberOf } from '../../../specs/members.js';
+import { DirtyCheck } from '../../../specs/task-dirty.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { nodeTrouble } from './data-record.js';
+import { dataRecord, servicesOf } from './data-records.js';
+import { isPerSlot, volumeInSlot, volumePatterns } from './local-volumes.js';
+
+/** One member, and where it is. */
+export interface MemberPlace {
+  /** The name of its service, with the slot if the service has several replicas. */
+  readonly name: string;
+  readonly service: Service;
+  /** Those of its volumes that have a data record. */
+  readonly volumes: readonly string[];
+  /** The node of its volumes, or else that of its last task. Empty if it has never had one. */
+  readonly nodeId: string;
+}
+
+/** All members of the service's group. Empty without a group, and for a group of one, which has no second copy. */
+export function memberPlaces(tx: ReadTransaction, service: Service): readonly MemberPlace[] {
+  if (memberOf(service) === undefined) return [];
+  const group = [service, ...fellowMembers(service, tx.find('service', by.all()))];
+  const places = group.flatMap((one) => placesIn(tx, one));
+  return places.length > 1 ? places : [];
+}
+
+/** The members that mount one of the volumes. */
+export function membersMounting(tx: ReadTransaction, volumes: readonly string[]): readonly MemberPlace[] {
+  return servicesOf(tx, volumes).flatMap((service) =>
+    memberPlaces(tx, service).filter(
+      (member) => member.service.id === service.id && member.volumes.some((volume) => volumes.includes(volume)),
+    ),
+  );
+}
+
+/** The members on the node that are in a group with one that mounts the volumes. */
+export function otherMembersOn(
+  tx: ReadTransaction,
+  nodeId: string,
+  volumes: readonly string[],
+): readonly MemberPlace[] {
+  const coming = membersMounting(tx, volumes).filter((member) => member.nodeId !== nodeId);
+  const there = coming.flatMap(({ service }) => memberPlaces(tx, service)).filter((one) => one.nodeId === nodeId);
+  return [...new Map(there.map((member) => [member.name, member])).values()];
+}
+
+/** The nodes that could take a member of the service: active, within its constraints, and without another member. */
+export function freeNodes(tx: ReadTransaction, service: Service): readonly Node[] {
+  const taken = new Set(memberPlaces(tx, service).map(({ nodeId }) => nodeId));
+  const check = new DirtyCheck();
+  return tx
+    .find('node', by.all())
+    .filter((node) => !taken.has(node.id) && nodeTrouble(node) === undefined)
+    .filter((node) => hasAbility(node, SINCE_0_11) && check.fits(service, node));
+}
+
+function placesIn(tx: ReadTransaction, service: Service): readonly MemberPlace[] {
+  const tasks = tx.find('task', by.service(service.id));
+  const usedSlots = new Set(tasks.filter(isRunnable).map(({ slot }) => slot));
+  // A service that is stopped or scaled to 0 keeps its volumes.
+  const firstSlots = Array.from({ length: Math.max(1, memberCount(service)) }, (_, at) => BigInt(at + 1));
+  const slots = usedSlots.size > 0 ? [...usedSlots] : firstSlots;
+  return slots.map((slot) => {
+    const records = volumePatterns(service).flatMap(
+      (pattern) => dataRecord(tx, isPerSlot(pattern) ? volumeInSlot(pattern, slot) : pattern) ?? [],
+    );
+    const placed = tasks.filter((task) => task.slot === slot && isOnNode(task));
+    return {
+      name: slots.length > 1 ? `${nameOf(service)}.${slot}` : nameOf(service),
+      service,
+      volumes: records.map(({ volume }) => volume),
+      nodeId: (records[0] ?? placed.find(isRunnable) ?? placed[0])?.nodeId ?? '',
+    };
+  });
+}
