@@ -126,3 +126,20 @@ it('refuses an image that cannot be pulled or copied, unless no task needs it', 
   for (const command of ['service scale db=0', 'advance 5s']) await dialogue.answer(command);
   expect(await dialogue.answer(MOVE)).toMatch(/warning: w2 lacks image db@.*pg is on w2/s);
 });
+
+it('plans a drain only with a node that can get the image, and copies nothing for the plan', async () => {
+  await runOnW1('db:1');
+  expect(await dialogue.answer('node drain w1 --move-data --plan --to m1')).toContain('m1 lacks image db:1');
+  expect(await dialogue.answer('node drain w1 --move-data --plan')).toMatch(/pg .*w2/);
+  expect([held.w2, held.m1]).toEqual([{}, {}]);
+  registry = ['db:1'];
+  expect(await dialogue.answer('node drain w1 --move-data --yes --to m1')).toContain('moved to m1');
+});
+
+it('does not advise to repeat a drain whose move was refused', async () => {
+  await runOnW1('db:1');
+  Object.assign(dialogue.world.host('w2').executor, { images: { ...storeOf('w2'), has: async () => false } });
+  const output = await dialogue.answer('node drain w1 --move-data --yes');
+  expect(output).toMatch(/by another id[^]*choose other nodes with --to/);
+  expect(output).not.toContain('repeat this command');
+});

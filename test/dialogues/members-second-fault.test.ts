@@ -258,6 +258,14 @@ describe('a member that is scaled to 0', () => {
   });
 });
 
+it('plans different nodes for stopped members that share the node to drain', async () => {
+  await run(...members('db:1', 2, 'on=w1').map((line) => line.replace(/ \S+member-of=db/, '')), DEPLOY);
+  await run(...members('db:1', 2), DEPLOY, 'stack stop shop');
+  expect(await fail('node drain w1 --move-data --plan --to w2')).toContain('each member of db needs a node of its own');
+  await run('node drain w1 --move-data --yes', 'stack start shop');
+  expect(nodes()).toEqual(['w2', 'w3']);
+});
+
 it('shrinks a group of replicas by scaling', async () => {
   const scaled = (image: string, count: number) => replicas(image).replace('replicas=3', `replicas=${count}`);
   await run('nodes w4 w5', scaled('db:1', 5), DEPLOY);

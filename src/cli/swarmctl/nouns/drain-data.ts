@@ -1,5 +1,5 @@
 import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
-import { argv, commandLine, humanSize, listOf, refusal } from '../../../base/index.js';
+import { argv, Code, commandLine, humanSize, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
 import {
   previewsAdvice,
@@ -49,18 +49,23 @@ export async function drainWithData(
   await notePreviews(session, node, previews);
   if (flags.plan === true) return;
   if (moves.length > 0 && flags.yes !== true) await confirm(session, `Move these volumes, and drain ${given}?`);
+  let isMoving = true;
   try {
     const followed = new Set<string>();
     for (const { volumes, nodeId, hostname } of moves) {
       for (const id of await moveAndShow(session, { volumes, nodeId }, hostname)) followed.add(id);
     }
+    isMoving = false;
     await checkNothingLeft(session, node);
     await drain();
     await checkNothingLeft(session, node);
     // Until a service has run on its copy, the old node's files may still be needed.
     for (const id of movedServiceIds) if (!followed.has(id)) await followAsStep(session, id, { aim: 'restart' });
   } catch (error) {
-    session.report.explain({ next: { text: `do not remove node ${given} yet; to continue, repeat this command` } });
+    // The same plan would be refused again. Other failures, such as a timeout, may pass.
+    const isRefused = isMoving && isSwarmError(error, Code.FAILED_PRECONDITION);
+    const next = isRefused ? 'correct that first, or choose other nodes with --to' : 'to continue, repeat this command';
+    session.report.explain({ next: { text: `do not remove node ${given} yet; ${next}` } });
     throw error;
   }
   const { nodes } = await session.control.listNodes({}, session.call);

@@ -22,6 +22,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
 import type { VolumeClaims } from './claims.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
+import { checkImages } from './move-images.js';
 import { checkCopying, checkFreeSpace, measured, type CopyPair } from './readiness.js';
 import { nodesWithLeftovers } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -42,7 +43,7 @@ type Source = Pick<CopyPair, 'from' | 'source'>;
 
 /**
  * Plans the moves for `swarmctl node drain --move-data`. For each volume of the node, it chooses a target that passes
- * the checks of a move. It changes nothing.
+ * the checks of a move. It changes nothing, except that a target may pull an image.
  */
 export async function planDrain(
   request: PlanDrainRequest,
@@ -158,6 +159,7 @@ class DrainPlan {
     const earlier = this.#pairs.filter(({ to }) => to.nodeId === nodeId);
     const last = pairs.at(-1);
     if (last !== undefined) checkFreeSpace([...earlier, ...pairs], last);
+    await checkImages(pairs, this.deps, this.signal);
     store.view((tx) => this.#placeTasks(tx, volumes, nodeId));
     this.#pairs.push(...pairs);
   }

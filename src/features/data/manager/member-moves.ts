@@ -1,6 +1,6 @@
 // Describes a move or a restore of volumes to the rule for replicated groups (`specs/member-rule.ts`), as a whole.
 import { nodeName } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { compareTexts, refusal } from '../../../base/index.js';
 import { membersOfGroups } from '../../../specs/groups.js';
 import { hasMajority, membersWith, memberWords, objectsIn, type Member } from '../../../specs/member-health.js';
 import { hasMajorityWithout, isRunning, objectionTo, type Objection } from '../../../specs/member-rule.js';
@@ -58,10 +58,12 @@ function groupsAffectedBy(tx: ReadTransaction, targets: VolumePlaces, planned: V
     return planned.get(volume) ?? (elsewhere || record?.nodeId);
   };
   return [...new Map(tied.map((service) => [memberKeyOf(service), service])).values()].map((service) => {
-    const members = membersWith(service, objectsIn(tx)).map((member) => {
-      const [home = member.nodeId] = volumesOf(tx, member).flatMap((volume) => homeOf(volume) ?? []);
-      return { ...member, nodeId: home };
-    });
+    const members = membersWith(service, objectsIn(tx))
+      .toSorted((a, b) => compareTexts(a.name, b.name))
+      .map((member) => {
+        const [home = member.nodeId] = volumesOf(tx, member).flatMap((volume) => homeOf(volume) ?? []);
+        return { ...member, nodeId: home };
+      });
     const placements = new Map(
       members.flatMap((member) => {
         const [nodeId] = volumesOf(tx, member).flatMap((volume) => targets.get(volume) ?? []);

@@ -47,6 +47,12 @@ interface SupplyFailure {
   readonly isUntried?: boolean;
 }
 
+/** A node from which the target may copy an image. */
+interface ImageSource {
+  readonly from: RemoteVolume;
+  readonly filter?: (archive: Archive) => Archive;
+}
+
 /**
  * Gives the target the images of the tasks that move with the volumes. It refuses the move if a task that runs now
  * could not start there. Returns whether the target lacked any of the images.
@@ -65,14 +71,34 @@ export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signa
       hasLacked = true;
       const failure = await new ImageSupplier(required, pair, deps, signal).run();
       if (failure === undefined) continue;
-      const text = `${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`;
       const wouldStopTask = required.isInUse && failure.isUntried !== true;
-      if (wouldStopTask) throw refusal(`${text}: ${failure.remedy}`);
+      if (wouldStopTask) throw lackOf(required.image, pair.to, failure);
       missed.add(required.image);
-      deps.reportProgress(`warning: ${text}`);
+      deps.reportProgress(`warning: ${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
     }
   }
   return hasLacked;
+}
+
+/**
+ * Refuses a target that could not get the image of a task that runs now. It copies nothing. If only a pull could bring
+ * the image, the target pulls it, because nothing else tells whether it can.
+ */
+export async function checkImages(pairs: readonly ImagePair[], deps: SupplyDeps, signal: AbortSignal): Promise<void> {
+  const seen = new Set<string>();
+  for (const pair of pairs) {
+    for (const required of deps.store.view((tx) => requiredImages(tx, pair.from.volume))) {
+      if (!required.isInUse || seen.has(required.image)) continue;
+      seen.add(required.image);
+      if (await hasImage(pair.to, required.image)) continue;
+      const failure = await new ImageSupplier(required, pair, { ...deps, reportProgress: () => {} }, signal).check();
+      if (failure !== undefined && failure.isUntried !== true) throw lackOf(required.image, pair.to, failure);
+    }
+  }
+}
+
+function lackOf(image: string, { nodeName }: RemoteVolume, { reason, remedy }: SupplyFailure): SwarmError {
+  return refusal(`${nodeName} lacks image ${image}, and ${reason}: ${remedy}`);
 }
 
 /** Gives a node an image, from its registry or else from the source node. Refuses if neither works. */
@@ -98,8 +124,7 @@ export async function supplyImage(
     { ...deps, reportProgress: () => {} },
     signal,
   ).run();
-  if (failure !== undefined)
-    throw refusal(`${to.nodeName} lacks image ${image}, and ${failure.reason}: ${failure.remedy}`);
+  if (failure !== undefined) throw lackOf(image, to, failure);
 }
 
 /**
@@ -115,6 +140,19 @@ class ImageSupplier {
   ) {}
 
   async run(): Promise<SupplyFailure | undefined> {
+    const source = await this.#pullOrFindSource();
+    return source !== undefined && 'from' in source ? this.#copy(source) : source;
+  }
+
+  /** Why {@link run} would fail. It pulls only if no node could send the image. */
+  async check(): Promise<SupplyFailure | undefined> {
+    if (!isSwarmImage(this.required.image) && 'from' in (await this.#fromSource(''))) return undefined;
+    const source = await this.#pullOrFindSource();
+    return source !== undefined && 'from' in source ? undefined : source;
+  }
+
+  /** Undefined if the target has pulled the image. */
+  async #pullOrFindSource(): Promise<ImageSource | SupplyFailure | undefined> {
     const { image, registryAuth } = this.required;
     const { to, target } = this.pair;
     if (isSwarmImage(image)) return this.#fromManagers();
@@ -126,26 +164,26 @@ class ImageSupplier {
   }
 
   /**
-   * Copies an image that the swarm has built from a manager that has it. Managers pass such images on to every node, so
+   * Finds a manager that has an image which the swarm has built. Managers pass such images on to every node, so
    * they are never taken from a worker, which is less trusted.
    */
-  async #fromManagers(): Promise<SupplyFailure | undefined> {
+  async #fromManagers(): Promise<ImageSource | SupplyFailure> {
     const { to } = this.pair;
     const managers = this.deps.store.view((tx) => tx.find('node', by.all())).filter(isManager);
     for (const id of managers.map((node) => node.id).sort()) {
       const manager = new RemoteVolume(to.volume, id, this.deps, this.signal);
       // Another manager may stand in for one that is down, or has no engine.
       if (await hasImage(manager, this.required.image).catch(() => this.signal.throwIfAborted()))
-        return this.#copy(manager);
+        return { from: manager };
     }
     return { reason: 'no manager has it', remedy: 'run swarmctl stack deploy again' };
   }
 
   /**
-   * Copies the image from the source node of the move.
+   * The source node of the move, if the image can be copied from there.
    * @param reason why the target could not pull it, for the message if the copy is impossible too.
    */
-  async #fromSource(reason: string): Promise<SupplyFailure | undefined> {
+  async #fromSource(reason: string): Promise<ImageSource | SupplyFailure> {
     const { image } = this.required;
     const { from, to, target } = this.pair;
     const [source, targetNode] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
@@ -158,16 +196,16 @@ class ImageSupplier {
     );
     if (sourceArchitecture !== targetArchitecture || !(await hasImage(from, image)))
       return { reason, remedy, isUntried: !target.canCheck };
-    if (isManager(source)) return this.#copy(from);
+    if (isManager(source)) return { from };
     if (isManager(targetNode)) return { reason: `${reason}, and a manager takes no image from a worker`, remedy };
     const wrong = (reason: string): SwarmError => {
       const text = `node ${from.nodeName} sent no valid archive of image ${image} (${reason}): use swarmctl image push`;
       return new SwarmError(Code.FAILED_PRECONDITION, text, { details: { node: from.nodeName } });
     };
-    return this.#copy(from, (archive) => withOnlyTag(archive, image, { wrong }));
+    return { from, filter: (archive) => withOnlyTag(archive, image, { wrong }) };
   }
 
-  async #copy(from: RemoteVolume, filter?: (archive: Archive) => Archive): Promise<SupplyFailure | undefined> {
+  async #copy({ from, filter }: ImageSource): Promise<SupplyFailure | undefined> {
     const { image } = this.required;
     const { to } = this.pair;
     using source = await from.open({ case: 'sendImage', value: image });
