@@ -31,6 +31,7 @@ fi
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 # A small young generation: a quarter less memory with 10,000 tasks, and no slower.
 heap=--max-semi-space-size=8
+case ${NODE_OPTIONS-} in *--max-semi-space-size*) heap= ;; esac
 # Only for the daemon, because these flags make a start 35 ms longer.
 if [ "$name" = swarmd ]; then
   # The heap may double between full garbage collections. V8 often allows as little as 8 MB.

@@ -37,6 +37,10 @@ export const CASES = {
     tenThousand: { work: '10,000 tasks start', agents: 'simulated', unit: 'ms', atMost: 0.6 },
     memory: { work: 'memory of their manager', agents: 'simulated', unit: 'MiB' },
   },
+  'large-swarm': {
+    running: { work: '30,000 tasks start on 1,000 agents', agents: 'simulated', unit: 's', atMost: 1 },
+    memory: { work: 'memory of their manager', agents: 'simulated', unit: 'MiB' },
+  },
   services: {
     running: { work: '200 services of 5 tasks start', agents: 'simulated', unit: 'ms', atMost: 1 },
     written: { work: 'bytes written to disk for them', agents: 'simulated', unit: 'MiB' },

@@ -12,6 +12,9 @@ import { measureRounds, secondsFor } from './rounds.js';
 
 const AGENTS = 100;
 
+/** The size of Docker's own scale test. */
+const LARGE_SWARM = { agents: 1_000, tasks: 30_000 };
+
 /** A person's calls find an idle manager. Stock needs this long to place a task. */
 const CALL_PAUSE_MS = 300;
 
@@ -27,6 +30,17 @@ export function tasks(): Promise<RoundsOf<'tasks'>> {
       return { thousand: small.shownMs, tenThousand: large.shownMs, memory: large.managerRssMib };
     });
   });
+}
+
+export function largeSwarm(): Promise<RoundsOf<'large-swarm'>> {
+  return withAgents(
+    (swarms) =>
+      measureRounds(swarms, { rounds: 3 }, async ({ load }) => {
+        const { shownMs, managerRssMib } = await startAndRemove(load, LARGE_SWARM.tasks);
+        return { running: shownMs / 1_000, memory: managerRssMib };
+      }),
+    LARGE_SWARM.agents,
+  );
 }
 
 export function services(): Promise<RoundsOf<'services'>> {
@@ -100,9 +114,12 @@ export async function failover(): Promise<RoundsOf<'failover'>> {
   });
 }
 
-async function withAgents<T>(use: (swarms: readonly (Swarm & { readonly load: Load })[]) => Promise<T>): Promise<T> {
+async function withAgents<T>(
+  use: (swarms: readonly (Swarm & { readonly load: Load })[]) => Promise<T>,
+  agents = AGENTS,
+): Promise<T> {
   await using surroundings = await Surroundings.create();
-  return await surroundings.swarms(AGENTS, (swarms) =>
+  return await surroundings.swarms(agents, (swarms) =>
     use(swarms.map((swarm) => ({ ...swarm, load: new Load(swarm.manager, swarm.fleet) }))),
   );
 }

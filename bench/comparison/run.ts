@@ -4,7 +4,7 @@ import type { Part, RoundsOf } from './cases.js';
 import { deploy, largeDeploy } from './deploy.js';
 import { frozenDisk } from './frozen-disk.js';
 import { idleWorker } from './idle-worker.js';
-import { calls, failover, idle, services, servicesInTurn, startup, tasks } from './managers.js';
+import { calls, failover, idle, largeSwarm, services, servicesInTurn, startup, tasks } from './managers.js';
 import { network } from './network.js';
 import { rolling } from './rolling.js';
 import { worker } from './worker.js';
@@ -17,6 +17,7 @@ const PARTS: { readonly [P in Part]: () => Promise<RoundsOf<P>> } = {
   worker,
   'idle-worker': idleWorker,
   tasks,
+  'large-swarm': largeSwarm,
   services,
   'services-in-turn': servicesInTurn,
   'frozen-disk': frozenDisk,

@@ -292,7 +292,7 @@ class Tool extends Command {
   }
 }
 
-export function errorLine(error: unknown): string {
+function errorLine(error: unknown): string {
   return `swarmctl: ${oneLine(errorText(error).replace(/^error: /, ''))}\n`;
 }
 

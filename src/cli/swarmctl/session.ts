@@ -1,7 +1,7 @@
 import type { DescMessage } from '@bufbuild/protobuf';
 
 import type { Control } from '../../api/index.js';
-import { oneLine, type Clock } from '../../base/index.js';
+import type { Clock } from '../../base/index.js';
 import { Connection } from '../../features/connection.js';
 import { swarmctlFor, withContextFlag, type ManagerAddress } from '../../features/manager-address.js';
 import type { TimeLimit } from '../../features/time-limit.js';
@@ -60,14 +60,12 @@ export class Session extends Connection {
     await this.report.above(() => this.terminal.write(text.endsWith('\n') ? text : `${text}\n`));
   }
 
-  /** Prints a note on standard error, so that it does not mix with the result. */
-  async note(text: string): Promise<void> {
-    await this.report.above(() => this.terminal.writeError(`${this.hinted(text)}\n`));
+  note(text: string): Promise<void> {
+    return this.report.note(text);
   }
 
-  /** Prints each note on one line, whatever names it has in it. */
-  async notes(texts: readonly string[], prefix = ''): Promise<void> {
-    for (const text of texts) await this.note(prefix + oneLine(text));
+  notes(texts: readonly string[]): Promise<void> {
+    return this.report.notes(texts);
   }
 
   /** Prints an object as JSON if requested, else as the page from `render`. */

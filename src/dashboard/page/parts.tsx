@@ -111,7 +111,7 @@ export function Links(props: { readonly links: readonly Link[]; readonly none: s
   if (all.length === 0) return <span class="quiet">{props.none}</span>;
   const shown = showsAll ? all : all.slice(0, LINKS_MAX);
   return (
-    <span class="service-list">
+    <span class="link-list">
       {shown.map(({ name, href }, at) => [
         at > 0 && ', ',
         <a key={href} href={href} {...(!href.startsWith('#') && { target: '_blank', rel: 'noreferrer' })}>

@@ -174,9 +174,9 @@ describe('swarmctl', () => {
       '1s',
     );
     expect(created.out).toMatch(/^[a-z0-9]{25}\n$/);
-    expect(created.err.split('\n').at(-2)).toBe('web: 2/2 running');
+    expect(created.err.split('\n').at(-2)).toContain('✔ web  2/2 running');
     const scaled = await good('service', 'scale', 'web=3');
-    expect(scaled.err.split('\n').at(-2)).toBe('web: 3/3 running');
+    expect(scaled.err.split('\n').at(-2)).toContain('✔ web  3/3 running');
     expect((await good('service', 'ls')).out).toMatch(/web +replicated +demo +3\/3/);
     expect((await good('service', 'ps', 'web')).out.match(/RUNNING +RUNNING/g)).toHaveLength(3);
     const page = (await good('service', 'inspect', 'web')).out;
@@ -214,7 +214,7 @@ describe('swarmctl', () => {
     expect(failed.code).toBe(1);
     expect(failed.err.split('\n').at(-2)).toMatch(/^swarmctl: service web: update paused due to failure .*exit/);
     const back = await good('service', 'rollback', 'web');
-    expect(back.err.split('\n').at(-2)).toBe('web: 3/3 running');
+    expect(back.err.split('\n').at(-2)).toContain('✔ web  3/3 running');
   });
 
   test('shows why a task is pending, stops waiting after --timeout, and can be interrupted', async () => {

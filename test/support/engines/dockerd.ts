@@ -17,6 +17,9 @@ const BUSYBOX = '/bin/busybox';
  */
 export const NO_FIREWALL = ['--iptables=false', '--ip6tables=false'];
 
+/** A closed port as the proxy, so that an image's bare name never reaches a public registry. Labs' addresses are spared. */
+const CLOSED_PROXY = { HTTPS_PROXY: 'http://127.0.0.1:1', NO_PROXY: '10.0.0.0/8,198.51.100.0/24,.test' };
+
 export interface DockerdOptions {
   readonly name: string;
   readonly directory: string;
@@ -83,7 +86,7 @@ export class Dockerd {
     const named = ['unshare', '--uts', 'sh', '-c', `${BUSYBOX} hostname ${name} && exec "$@"`, 'sh', ...daemon];
     // Use nsenter, because `ip netns exec` mounts a new /sys without the control groups.
     const [command = '', ...rest] = netns === undefined ? named : ['nsenter', `--net=/run/netns/${netns}`, ...named];
-    const env = { PATH: `${dirname(path)}:${process.env['PATH']}`, ...more };
+    const env = { PATH: `${dirname(path)}:${process.env['PATH']}`, ...CLOSED_PROXY, ...more };
     this.program = new Program({ name, command, args: rest, env });
   }
 

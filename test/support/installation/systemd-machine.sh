@@ -100,6 +100,10 @@ exec unshare --cgroup --mount --uts --ipc --net --pid --fork --kill-child --prop
   done
   mkdir -p etc/systemd/system/multi-user.target.wants
   ln -sf /lib/systemd/system/docker.service etc/systemd/system/multi-user.target.wants
+  # A closed port as the proxy, as in ../engines/dockerd.ts.
+  mkdir -p lib/systemd/system/docker.service.d
+  printf "[Service]\nEnvironment=HTTPS_PROXY=http://127.0.0.1:1 NO_PROXY=10.0.0.0/8,198.51.100.0/24,.test\n" \
+    >lib/systemd/system/docker.service.d/closed-proxy.conf
 
   mkdir -p old
   pivot_root . old

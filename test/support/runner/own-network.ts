@@ -1,5 +1,8 @@
+import { execFileSync } from 'node:child_process';
+
 import { ForksPoolWorker, type PoolOptions, type PoolRunnerInitializer } from 'vitest/node';
 
+import { PLUGIN_DIRECTORY } from '../../../src/platform/engine/plugin-server.js';
 import { IdleProcessors } from './idle-processors.js';
 import { OWN_NETWORK } from './scratch.js';
 
@@ -9,7 +12,8 @@ const FILES = 4;
 
 /**
  * Runs test files in network namespaces of their own, which only have a loopback interface. So ports, bridges and
- * firewall rules of parallel files do not collide. Each file starts with an empty one: see `clean-network.ts`.
+ * firewall rules of parallel files do not collide. They also get their own folder for the sockets of plugins, because an
+ * engine waits for every dead socket that it finds there. Each file starts with both empty: see `clean-network.ts`.
  */
 export const ownNetwork: PoolRunnerInitializer = {
   name: 'own-network',
@@ -20,6 +24,16 @@ const UNSHARE = '/usr/bin/unshare';
 /** Enables forwarding, as on every machine with an engine. Engines warn without it. */
 const SET_UP = `ip link set lo up && echo 1 > /proc/sys/net/ipv4/ip_forward && export ${OWN_NETWORK}=1`;
 
+/** The new mount stays within the process's mount namespace. */
+const OWN_PLUGINS = `mkdir -p ${PLUGIN_DIRECTORY} &&
+  mount --make-slave "$(findmnt --noheadings --output TARGET --target ${PLUGIN_DIRECTORY} | tail -n 1)" &&
+  mount -t tmpfs plugins ${PLUGIN_DIRECTORY}`;
+
+/** As `ip netns add` does. Then all processes see the same named namespaces, and a later run can remove them. */
+const SHARE_NAMESPACES = `mkdir -p /run/netns
+mountpoint --quiet /run/netns || mount --rbind /run/netns /run/netns
+mount --make-rshared /run/netns`;
+
 const processors = new IdleProcessors(FILES);
 
 type Request = Parameters<ForksPoolWorker['send']>[0];
@@ -29,12 +43,14 @@ class OwnNetworkWorker extends ForksPoolWorker {
   #state: 'idle' | 'running' | 'stopping' = 'idle';
 
   constructor(options: PoolOptions) {
-    const enter = ['--net', 'sh', '-c', `${SET_UP} && exec "$0" "$@"`, process.execPath];
+    const script = `${SET_UP} && ${OWN_PLUGINS} && exec "$0" "$@"`;
+    const enter = ['--net', '--mount', '--propagation=unchanged', 'sh', '-c', script, process.execPath];
     super({ ...options, execArgv: [...enter, ...options.execArgv] });
   }
 
   /** `fork` starts `process.execPath`, and a subclass cannot pass it another program. */
   override async start(): Promise<void> {
+    execFileSync('sh', ['-ec', SHARE_NAMESPACES]);
     const { execPath } = process;
     process.execPath = UNSHARE;
     const started = super.start();

@@ -15,7 +15,7 @@ const tooWide = (text: string): readonly string[] => text.split('\n').filter((li
 it.each(['', 'help', '-h', '--help'])('"swarmctl %s" fits one screen, and names every noun', async (command) => {
   const { out, err } = await atTerminal(command);
   const screen = out + err;
-  expect(screen.split('\n').length).toBeLessThanOrEqual(30);
+  expect(screen.split('\n').length).toBeLessThanOrEqual(24);
   expect(tooWide(screen)).toEqual([]);
   const [, list = ''] = (await new TestWorld().run('--help')).out.split('\nCommands:');
   const nouns = list.match(/(?<=^ {2})\w+/gm) ?? [];

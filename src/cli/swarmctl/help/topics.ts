@@ -1,32 +1,26 @@
 import { COMPOSE_COMMANDS } from './compose-commands.js';
 
-/** The first screen. It must fit 30 lines of 80 columns, and name every noun. */
+/** The first screen. With the prompt after it, it must fit 24 lines of 80 columns. It names every noun. */
 export const OVERVIEW = `Usage: swarmctl [--context NAME] COMMAND
 
 Every day:
   stack deploy STACK           Deploy the Compose project in this directory
-  stack logs STACK [SERVICE]   Read its logs
-  cluster doctor               Find out what is wrong, and what to do
-  data backup --stack STACK    Back up its volumes; data restore restores them
-  cluster backup               Back up the swarm, with its stacks and secrets
   stack ps STACK               List its containers, which a swarm calls tasks
-  stack exec STACK SERVICE     Open a shell in a container, or run a command
+  stack logs STACK [SERVICE]   Read its logs; stack exec opens a shell
   stack restart STACK          Restart it; also stack stop and stack start
   stack rollback STACK         Go back to the last deployment that worked
+  data backup --stack STACK    Back up its volumes; data restore restores them
+  cluster backup               Back up the swarm, with its stacks and secrets
+  cluster doctor               Find out what is wrong, and what to do
 
 By subject:
-  stack, service               Projects, and their single services
-  data                         Their volumes: list, move, back up, restore
+  stack, service, data         Projects, their services and their volumes
   proxy, certificate           Domains and HTTPS
   secret, config               Passwords and files for services
   image, registry              Images, and logins to registries
-  node, cluster                Servers, and the swarm as a whole
+  node, cluster, user, audit   Servers, the swarm, its users, and who did what
   dashboard, alert             Monitoring, in a browser and by messages
-  user, audit                  Access for people and CI, and who did what
-  completion, version          This program
-
-SwarmKit's low-level objects:
-  task, network, volume (CSI only), extension, resource, watch
+  task, network, volume (CSI), extension, resource, watch, completion, version
 
 swarmctl help COMMAND shows flags and examples. There are also help compose
 (from Compose's commands to these) and help labels (domains, backups, cron).

@@ -1,7 +1,6 @@
 import { Option } from 'commander';
 
 import { AuditEntrySchema, msFromTimestamp, type AuditEntry } from '../../../api/index.js';
-import { oneLine } from '../../../base/index.js';
 import type { Program } from '../program.js';
 import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
@@ -50,7 +49,7 @@ async function audit(session: Session, _args: readonly string[], flags: Flags): 
   );
   const [oldest] = entries;
   if (hasMore && oldest !== undefined) await session.note(`For earlier entries, add --until ${timeOf(oldest)}`);
-  for (const warning of warnings) await session.note(`Warning: ${oneLine(warning)}`);
+  session.report.warnOfEach(warnings);
 }
 
 function rowOf(entry: AuditEntry): readonly string[] {

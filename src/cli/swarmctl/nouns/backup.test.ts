@@ -102,7 +102,7 @@ describe('cluster backup', () => {
     const { code, err } = await world.run('cluster backup today --key-file key');
     expect([code, err]).toEqual([
       0,
-      'Note: state of one manager, no leader: changes that had not reached it are missing (index 1).\n',
+      'note: state of one manager, no leader: changes that had not reached it are missing (index 1).\n',
     ]);
   });
 

@@ -116,7 +116,7 @@ async function report(
   { id, warnings }: { readonly id: string; readonly warnings: readonly string[] },
 ): Promise<void> {
   await session.print(id);
-  for (const warning of warnings) await session.note(`Warning: ${warning}`);
+  session.report.warnOfEach(warnings);
 }
 
 async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {

@@ -15,7 +15,7 @@ import { argv, Code, commandLine, humanSize, isSwarmError, oneLine, SwarmError }
 import { isAsideName, minuteText } from '../../../features/data/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
-import { errorLine, ReportedFailure, type Noun } from '../program.js';
+import { ReportedFailure, type Noun } from '../program.js';
 import { ago } from '../render/human.js';
 import type { Column } from '../render/table.js';
 import type { Session } from '../session.js';
@@ -52,7 +52,7 @@ export async function printOldCopies(session: Session, found: OldCopies, isQuiet
   const objects = found.copies.map((copy) => ({ ...copy, id: copy.name }));
   const rows = async () => rowsOf(session, found.copies);
   await session.printList({ schema: OldCopySchema, objects, columns: COLUMNS, rows }, isQuiet);
-  await noteFailures(session, found.failures);
+  warnOfFailures(session, found.failures);
 }
 
 /** Follows the table of `data ls`. It goes to standard error, so that a pipe gets only the current volumes. */
@@ -61,7 +61,7 @@ export async function noteOldCopies(session: Session, { copies, failures }: OldC
     await session.terminal.writeError(`\n${session.table(COLUMNS, rowsOf(session, copies))}`);
     await session.note('to delete old copies: swarmctl data prune');
   }
-  await noteFailures(
+  warnOfFailures(
     session,
     failures.filter(({ isEarlierNode }) => isEarlierNode),
   );
@@ -77,16 +77,16 @@ function rowsOf({ clock }: Session, copies: readonly OldCopy[]): readonly (reado
   ]);
 }
 
-function noteFailures(session: Session, failures: OldCopies['failures']): Promise<void> {
+function warnOfFailures(session: Session, failures: OldCopies['failures']): void {
   const texts = failures.map(({ hostname, reason }) => `old copies on ${hostname} cannot be listed: ${reason}`);
-  return session.notes(texts, 'Warning: ');
+  session.report.warnOfEach(texts);
 }
 
 /** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named or due. */
 async function prune(session: Session, names: readonly string[], flags: PruneFlags): Promise<void> {
   const nodeId = flags.node === undefined ? '' : (await resolveReadyNode(session, flags.node)).id;
   const { copies, failures } = await session.data.listOldCopies({ nodeId }, session.stream).catch(explain);
-  await noteFailures(session, failures);
+  warnOfFailures(session, failures);
   const areNamed = names.length > 0;
   const listed = areNamed ? namedCopies(copies, names, flags) : copies;
   const isChosen = ({ keepReason, warning, isDue }: OldCopy): boolean =>
@@ -120,7 +120,7 @@ async function deleteAndTell(session: Session, copy: OldCopy): Promise<boolean> 
   } catch (error) {
     if (!isSwarmError(error) || session.signal.aborted) throw error;
     const failure = new SwarmError(error.code, `cannot delete ${titleOf(copy)}: ${error.message}`);
-    await session.terminal.writeError(errorLine(failure));
+    await session.report.failure(failure);
     return false;
   }
   await session.print(oneLine(`deleted ${titleOf(copy)}`));

@@ -32,7 +32,7 @@ export function addHistory(noun: Noun): void {
 async function history(session: Session, _args: readonly string[], flags: Flags): Promise<void> {
   const nowMs = session.clock.nowMs();
   const { untilMs = 0, sinceMs = (untilMs || nowMs) - DAY_MS, warnings: doubts } = parsePeriod(flags, nowMs);
-  await session.notes(doubts, 'Warning: ');
+  session.report.warnOfEach(doubts);
   const request = { sinceMs, untilMs, stack: flags.stack ?? '' };
   const answer = await session.history.readTimeline(request, session.call).catch(unlessUnknown);
   if (answer === undefined)
@@ -44,7 +44,7 @@ async function history(session: Session, _args: readonly string[], flags: Flags)
   );
   if (hasMore)
     await session.note(`For earlier entries, add --until ${new Date(entries[0]?.startMs ?? 0).toISOString()}`);
-  await session.notes(warnings, 'Warning: ');
+  session.report.warnOfEach(warnings);
   if (flags.stack !== undefined && !entries.some(({ stack }) => stack === flags.stack))
     await session.notes([`No entry of this period is about a stack named ${flags.stack}.`]);
   const failure = entries.findLast(({ tone, stack }) => tone === 'failed' && stack !== '');

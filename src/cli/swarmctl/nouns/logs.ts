@@ -78,7 +78,7 @@ export function addLogsCommand(
 
 async function queryOf(session: Session, flags: LogFlags): Promise<Omit<LogQuery, keyof LogTarget>> {
   const { sinceMs, untilMs, warnings } = parsePeriod(flags, session.clock.nowMs());
-  await session.notes(warnings, 'Warning: ');
+  session.report.warnOfEach(warnings);
   if (flags.grep === '') throw badValue('--grep', '', 'write the text to search for');
   const tail = flags.tail === undefined || flags.tail === 'all' ? undefined : parseCount('--tail', flags.tail);
   return { follow: flags.follow === true, tail, sinceMs, untilMs, text: flags.grep ?? '' };

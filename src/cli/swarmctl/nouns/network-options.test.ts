@@ -141,7 +141,7 @@ describe('default options of networks', () => {
 
   it('come with a warning about managers that would ignore them', async () => {
     await putNode('old', '26.1.5', [SINCE_0_9], NodeRole.MANAGER);
-    expect(await ok(ENCRYPT)).toContain('Warning: manager old runs stock Docker or an older swarmd');
+    expect(await ok(ENCRYPT)).toContain('warning: manager old runs stock Docker or an older swarmd');
     expect(findings()).toMatchObject([{ code: 'encryption-ignored', severity: 'note' }]);
   });
 });

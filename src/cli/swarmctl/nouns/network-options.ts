@@ -57,7 +57,7 @@ async function changeLines(
   const older = managersWithoutNetworkOptions(nodes);
   const lines = [`New overlay networks get: ${options.join(', ')}.`, ...ingressLines(ingress)];
   if (older.length > 0) {
-    lines.push(`Warning: ${olderManagersWords(older)}. While such a manager leads, new networks get none of this.`);
+    lines.push(`warning: ${olderManagersWords(older)}. While such a manager leads, new networks get none of this.`);
   }
   if (!encryptsByDefault(cluster)) return [...lines, ...kept];
   const clear = clearTextNetworks(networks).map(nameOf);

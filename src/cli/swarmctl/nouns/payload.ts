@@ -195,7 +195,7 @@ async function createPayload<T extends Secret | Config>(
 }
 
 async function warn(session: Session, warning: string | undefined): Promise<void> {
-  if (warning !== undefined) await session.note(`swarmctl: warning: ${warning}`);
+  if (warning !== undefined) session.report.warn(warning);
 }
 
 async function readData({ terminal }: Session, noun: string, { file, driver }: CreateFlags): Promise<Uint8Array> {

@@ -115,7 +115,7 @@ async function enable(session: Session, files: BackupFiles, flags: EnableFlags):
   }).filter(([, value]) => value !== undefined);
   const request = { settings: Object.fromEntries(given), fields: given.map(([field]) => field) };
   const { serviceId, warnings } = await session.proxy.enableProxy(request, session.call).catch(explain);
-  await session.notes(warnings, 'Warning: ');
+  session.report.warnOfEach(warnings);
   if (flags.detach === true) return;
   await followService(session, serviceId, { aim: 'forward', timeoutMs });
   await session.note(`The proxy is enabled. A service gets a name with the label ${HOST_LABEL}=NAME:PORT`);
@@ -129,7 +129,7 @@ export async function upgradeProxy(session: Session, flags: WaitFlags): Promise<
   if (status?.settings === undefined) return;
   if (status.image === '') return session.note('The proxy is not updated, because the leader runs an older swarmd.');
   const { serviceId, warnings } = await session.proxy.enableProxy({ isUpgrade: true }, session.call);
-  await session.notes(warnings, 'Warning: ');
+  session.report.warnOfEach(warnings);
   if (flags.detach !== true) await followService(session, serviceId, { aim: 'forward', timeoutMs });
 }
 

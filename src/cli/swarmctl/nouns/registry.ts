@@ -68,7 +68,7 @@ async function login(session: Session, [given = '']: readonly string[], flags: L
   const request = { prefix, username, password, helper };
   const { warnings } = await session.registries.setLogin(request, session.call).catch(explain);
   await session.print(prefix);
-  for (const warning of warnings) await session.note(`Warning: ${warning}`);
+  session.report.warnOfEach(warnings);
   await session.note('Stored. The next pull shows whether the registry accepts it.');
 }
 

@@ -291,7 +291,7 @@ async function send(
 /** Prints the service, then follows its progress unless detached. */
 async function finish(session: Session, service: Service | undefined, aim: Aim, { detach }: WaitFlags): Promise<void> {
   if (service === undefined) throw new SwarmError(Code.INTERNAL, 'the manager answered without a service');
-  for (const warning of await serviceWarnings(session, service)) await session.note(`swarmctl: warning: ${warning}`);
+  session.report.warnOfEach(await serviceWarnings(session, service));
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
   const wait = detach === true ? Promise.resolve() : followService(session, service.id, { aim });
   const hadVolumes = mountsLocalVolumes({ spec: service.previousSpec }) || mountsLocalVolumes(service);

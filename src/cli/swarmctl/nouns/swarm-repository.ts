@@ -53,8 +53,7 @@ export async function useRepository(session: Session, files: BackupFiles, flags:
     throw new UsageError('name a file for the backup, or give the swarm a repository with --to and --recovery-file');
   }
   const { images, missingImages } = await session.swarmBackups.backUpSwarm({}, session.stream);
-  for (const name of missingImages)
-    await session.note(`warning: no manager has the image ${name}: deploy its project again`);
+  for (const name of missingImages) session.report.warn(`no manager has the image ${name}: deploy its project again`);
   await session.print(
     session.flags.json
       ? renderJson({ images, missingImages })

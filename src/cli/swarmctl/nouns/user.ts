@@ -8,7 +8,7 @@ import {
   type User,
   type UserChange,
 } from '../../../api/index.js';
-import { humanSize, oneLine, refusal, shellWord } from '../../../base/index.js';
+import { humanSize, refusal, shellWord } from '../../../base/index.js';
 import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
@@ -135,9 +135,14 @@ async function certify(
   const [address] = change.addresses;
   if (address === undefined) await session.note('No manager serves users yet: start swarmd with --listen-users :2376');
   const host = shellWord(`tcp://${address ?? 'MANAGER:2376'}`);
-  await session.note(
-    `To use it: export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`,
-  );
+  await session.report.result('', {
+    next: [
+      {
+        text: 'To use it',
+        command: `export DOCKER_HOST=${host} DOCKER_TLS_VERIFY=1 DOCKER_CERT_PATH=${shellWord(directory)}`,
+      },
+    ],
+  });
   checkLimitsStored(limits, change);
 }
 
@@ -151,7 +156,7 @@ async function update(session: Session, [name = '']: readonly string[], flags: F
 
 async function report(session: Session, name: string, { user, warnings }: UserChange): Promise<void> {
   await (user === undefined ? session.print(name) : session.printObject(UserSchema, user, async () => user.name));
-  for (const warning of warnings) await session.note(`Warning: ${oneLine(warning)}`);
+  session.report.warnOfEach(warnings);
 }
 
 async function list(session: Session, _args: readonly string[], flags: { readonly quiet?: boolean }): Promise<void> {

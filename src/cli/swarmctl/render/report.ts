@@ -143,6 +143,11 @@ export class Reporter {
     return this.#write(this.#prose(text, advice));
   }
 
+  /** Each text is one note, even if a name in it has a line end. */
+  async notes(texts: readonly string[]): Promise<void> {
+    for (const text of texts) await this.note(oneLine(text));
+  }
+
   /** Prose on standard output, such as a plan. */
   print(text: string): Promise<void> {
     return this.above(() => this.terminal.write(joined(this.#prose(text))));
@@ -153,7 +158,11 @@ export class Reporter {
     this.#showOnce(text, () => this.#write(this.#prose(`warning: ${oneLine(text)}`, remedies, '  ')));
   }
 
-  /** The same on standard output, for a warning that is part of a plan. Further lines of the text stay lines. */
+  warnOfEach(texts: readonly string[]): void {
+    for (const text of texts) this.warn(text);
+  }
+
+  /** Like {@link warn}, on standard output, for a warning that is part of a plan. Further lines of the text stay lines. */
   printWarning(text: string): void {
     this.#showOnce(text, () => this.print(`warning: ${text}`));
   }

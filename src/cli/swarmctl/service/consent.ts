@@ -28,10 +28,7 @@ export class Consent {
     if (obstacles.length > 0) throw refusal(`nothing was changed: ${obstacles.join('. ')}`);
     const unseen = [...new Set(risks).difference(this.#accepted)];
     const isLoss = (risk: string): boolean => losses.some(({ text }) => text === risk);
-    await session.notes(
-      unseen.filter((risk) => !isLoss(risk)),
-      'swarmctl: warning: ',
-    );
+    session.report.warnOfEach(unseen.filter((risk) => !isLoss(risk)));
     await session.report.warnOfLosses(losses);
     const asks = unseen.length > 0 && session.terminal.isInputTyped && flags.yes !== true;
     if (asks) await confirm(session, oneLine(question));

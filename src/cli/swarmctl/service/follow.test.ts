@@ -28,8 +28,22 @@ describe('waiting for a service', () => {
     return running;
   }
 
-  test('prints a line for every change and ends when all runs', async () => {
+  test('tells a pipe what goes wrong, and the end', async () => {
     const { code, out, err } = await waited(create3, [
+      () => world.putTasks(TaskState.PENDING, { err: 'no suitable node (missing plugin on 3 nodes)' }),
+      () => world.putTasks(TaskState.STARTING),
+      () => world.putTasks(TaskState.RUNNING),
+    ]);
+    expect([code, out]).toEqual([0, `${world.service().id}\n`]);
+    expect(err.split('\n')).toEqual([
+      '  > web  0/3 running: 3 pending: 3 tasks pending: no suitable node (missing plugin on 3 nodes) (1s)',
+      expect.stringMatching(/^ {2}✔ web {2}3\/3 running \(\ds\)$/),
+      '',
+    ]);
+  });
+
+  test('prints a line for every change with --verbose', async () => {
+    const { code, out, err } = await waited(`${create3} --verbose`, [
       () => world.putTasks(TaskState.PENDING, { err: 'no suitable node (missing plugin on 3 nodes)' }),
       () => world.putTasks(TaskState.STARTING),
       () => world.putTasks(TaskState.RUNNING),
@@ -47,9 +61,9 @@ describe('waiting for a service', () => {
     );
   });
 
-  test('redraws a block that fits a terminal', async () => {
+  test('redraws a block that fits a terminal with --verbose', async () => {
     world.terminal.errorColumns = 40;
-    const { err } = await waited(create3, [
+    const { err } = await waited(`${create3} --verbose`, [
       () => world.putTasks(TaskState.PENDING, { err: 'no suitable node (missing plugin on 3 nodes)' }),
       () => world.putTasks(TaskState.RUNNING),
     ]);
@@ -67,6 +81,7 @@ describe('waiting for a service', () => {
     ]);
     expect(code).toBe(1);
     expect(err).toContain('3 tasks failed: exit 1');
+    expect(err).not.toContain('✔');
   });
 
   test('gives up after the time that was set', async () => {
@@ -127,7 +142,7 @@ describe('waiting for a service', () => {
       async () => world.interrupt.abort(new SwarmError(Code.CANCELED, 'swarmctl was stopped')),
     ]);
     expect(code).toBe(130);
-    expect(err).toContain('the swarm continues: see swarmctl service ps');
+    expect(err).toContain('the swarm continues: see swarmctl service ps web');
   });
 });
 

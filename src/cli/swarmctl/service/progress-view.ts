@@ -8,7 +8,7 @@ type Shown = Pick<Progress, 'name' | 'headline' | 'reasons'>;
 /** A block that is higher than the terminal cannot be redrawn. Few have less than 24 rows. */
 const ROWS_MAX = 23;
 
-/** Shows progress on standard error. On a terminal it redraws a block, otherwise it prints a line per change. */
+/** Shows each change of progress, for `--verbose`. On a terminal it redraws a block, otherwise it prints a line per change. */
 export class ProgressView {
   readonly #terminal: Terminal;
   #drawnLines = 0;

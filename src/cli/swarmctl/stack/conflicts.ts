@@ -29,7 +29,7 @@ export async function conflictsCommand(session: Session, stack: string, flags: C
   const { conflicts, problems } = await listConflicts(session, stack).catch(explainOlderLeader('list conflicts'));
   // A mistyped name must not look like a stack without conflicts.
   if (conflicts.length === 0) await readStack(session, stack);
-  await session.notes(problems, 'warning: ');
+  session.report.warnOfEach(problems);
   if (take.length + discard.length === 0) return list(session, conflicts);
   const find = (id: string): Conflict => {
     const found = conflicts.find((conflict) => conflict.id === id);

@@ -37,17 +37,17 @@ export class DeploymentView {
   }
 
   async show(deployment: Deployment): Promise<void> {
-    const members = deployment.services.filter(({ summary }) => summary !== '');
+    const services = deployment.services.filter(({ summary }) => summary !== '');
     if (this.isVerbose) {
-      const lines = members.map(({ name, summary, reason }) => ({
+      const lines = services.map(({ name, summary, reason }) => ({
         name,
         headline: summary,
         reasons: reason ? [reason] : [],
       }));
       return this.#details.show(...lines);
     }
-    await this.#readTasks(members.filter(({ state }) => state === WORKING));
-    await this.session.report.step(...members.map((member) => this.#stepOf(deployment, member)));
+    await this.#readTasks(services.filter(({ state }) => state === WORKING));
+    await this.session.report.step(...services.map((deployed) => this.#stepOf(deployment, deployed)));
   }
 
   nameOf({ stack }: Pick<Deployment, 'stack'>, service: string): string {
@@ -87,8 +87,8 @@ export class DeploymentView {
     return isJob ? 'running' : 'starting';
   }
 
-  #stepOf(deployment: Deployment, member: DeployedService): Step {
-    const { name, state, change, isJob, wanted, running } = member;
+  #stepOf(deployment: Deployment, deployed: DeployedService): Step {
+    const { name, state, change, isJob, wanted, running } = deployed;
     const isRemoved = change === REMOVED;
     // A service without replicas, such as the job of a backup, has nothing to wait for.
     const isIdle = wanted === 0 && !isRemoved && !isJob;
@@ -97,22 +97,22 @@ export class DeploymentView {
     );
     const isMinor = change === UNCHANGED || isIdle || changesNothing;
     const step = { key: name, label: this.nameOf(deployment, name), isMinor };
-    const reason = this.inUsersWords(deployment, member.reason);
+    const reason = this.inUsersWords(deployment, deployed.reason);
     const count = wanted > 1 ? `${running} of ${wanted} running` : undefined;
     switch (state) {
       case DONE:
         return {
           ...step,
           state: 'done',
-          detail: isRemoved || isJob || running === 0 ? member.summary : (count ?? 'running'),
+          detail: isRemoved || isJob || running === 0 ? deployed.summary : (count ?? 'running'),
         };
       case WAITING:
       case HELD_BACK:
         return { ...step, state: 'waiting', detail: reason };
       case WORKING:
       case STALLED: {
-        const isWrong = state === STALLED || member.endedTaskIds.length > 0;
-        const activity = isRemoved ? 'stopping' : (!isWrong && reason) || this.#activityOf(member);
+        const isWrong = state === STALLED || deployed.endedTaskIds.length > 0;
+        const activity = isRemoved ? 'stopping' : (!isWrong && reason) || this.#activityOf(deployed);
         const detail = count === undefined || isRemoved ? activity : `${count}, ${activity}`;
         return { ...step, state: 'running', detail, problem: isWrong ? reason : '' };
       }

@@ -188,6 +188,12 @@ function anonymousVolumesOf(replicas: readonly MatchedContainer[], nodeId: strin
 }
 
 /**
+ * What a takeover does with a bind mount. `kept`: the stack mounts the server's path instead of the one in the file.
+ * `copied`: it gets a copy from this checkout. `in place`: it uses the same files as the container, without any help.
+ */
+type BindFate = 'kept' | 'copied' | 'in place';
+
+/**
  * Lists the bind mounts that keep their path on the node after the takeover: this checkout does not have the same files
  * as the container, or the server fills the folder. The project's writable folders are not listed, because they become
  * volumes. All other mounts of the project's files become copies, and get a note.
@@ -198,17 +204,25 @@ function keptBinds(project: Project, matches: readonly MatchedContainer[], facts
   const copied = new Map<string, string>();
   const binds = matches.flatMap(({ member, container, details }) => {
     const payloads = payloadMounts(member);
-    const fateOf = (mount: Mount, running: ComposeContainer_Mount): 'kept' | 'copied' | 'in place' => {
+    const fateOf = (mount: Mount, running: ComposeContainer_Mount): BindFate => {
       const source = cleanPath(mount.source ?? '');
       const isPayload = payloads.includes(mount);
       const isSent = facts.deployTarget.isRemote === true && (isPayload || own.some((bind) => bind.mount === mount));
-      if (!isSent && source !== cleanPath(running.source)) return 'kept';
-      if (!isSent) return isPayload ? 'copied' : 'in place';
-      if (!isPayload && writable.some((folder) => folder !== source && isWithin(source, folder))) return 'in place';
-      if (writable.includes(source)) return details.fileTargets.includes(running.target) ? 'kept' : 'in place';
+      if (!isSent) {
+        const isOtherPath = source !== cleanPath(running.source);
+        if (isOtherPath) return 'kept';
+        return isPayload ? 'copied' : 'in place';
+      }
+      const isPartOfVolume = !isPayload && writable.some((folder) => folder !== source && isWithin(source, folder));
+      if (isPartOfVolume) return 'in place';
+      if (writable.includes(source)) {
+        // Only a folder can become a volume.
+        const isSingleFile = details.fileTargets.includes(running.target);
+        return isSingleFile ? 'kept' : 'in place';
+      }
       const digest = details.fileDigests[running.target];
-      const isSame = digest !== undefined && digest === digestAt(source, facts);
-      return isSame && !isFilledByServer(source, writable, facts) ? 'copied' : 'kept';
+      const isSameInCheckout = digest !== undefined && digest === digestAt(source, facts);
+      return isSameInCheckout && !isFilledByServer(source, writable, facts) ? 'copied' : 'kept';
     };
     return [...(member.service.volumes ?? []), ...payloads].flatMap((mount) => {
       const running = mount.type === 'bind' && mount.source ? mountedAs(container, mount) : undefined;
