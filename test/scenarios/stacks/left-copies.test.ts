@@ -197,6 +197,24 @@ describe('a spread service with one name for its volumes', () => {
     expect((await swarm.run('cluster doctor')).text).toMatch(/service scale shop_kv=1[^]*away\s+from\s+job/);
   });
 
+  it('returns to a first node that has joined again, and names the other copy when it is created anew', async () => {
+    const { swarm, deploy, run, places, create } = await start();
+    create('w2', 'shop_kv');
+    await deploy(spread(1));
+    swarm.cluster.crash(swarm.machine('w2'), 'machine');
+    await run('node rm w2 --force');
+    swarm.machine('w2').wipe();
+    swarm.cluster.start(swarm.machine('w2'));
+    await swarm.cluster.step(10_000);
+    await run('node pause w2');
+    await run('service scale shop_kv=2');
+    await run('node activate w2');
+    await run('service scale shop_kv=3');
+    await run('stack rm shop');
+    expect(await deploy(spread(1))).toMatch(/warning: shop_kv on w3 may have .* no replica of shop_kv will use it/);
+    expect(places()).toEqual(['w2']);
+  });
+
   it('leaves nothing when the stack is removed with its volumes', async () => {
     const { swarm, deploy, run } = await start();
     await deploy(spread(1));

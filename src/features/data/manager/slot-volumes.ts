@@ -2,7 +2,7 @@
 // asks the nodes whether they have the volumes of those slots, and records the ones that it finds.
 import { CopyStanding, create, DataRecordSchema, type Service } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { memberCount } from '../../../specs/members.js';
+import { isScaledToZero, memberCount } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
@@ -69,7 +69,7 @@ export class SlotVolumes {
 
 function unrecordedVolumesOfNewSlots(tx: ReadTransaction, { before, after }: Growth): readonly string[] {
   const patterns = volumePatterns(after);
-  if (memberCount(after) === 0 || !patterns.some(isPerSlot)) return [];
+  if (memberCount(after) === 0 || isScaledToZero(after) || !patterns.some(isPerSlot)) return [];
   const tasks = tx.find('task', by.service(after.id));
   const known = new Set([...(before === undefined ? [] : volumesOfService(before, tasks)), ...patterns]);
   return volumesOfService(after, tasks).filter(

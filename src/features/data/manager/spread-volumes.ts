@@ -84,7 +84,9 @@ function recordAfterSpreading(
   const isWanted = services.length === 0 ? single !== undefined : services.some((one) => asksForRecord(one, volume));
   const nodes = spread.nodeIds.flatMap((id) => tx.get('node', id) ?? []);
   const home = homeOfSpread(spread, (id) => tx.get('node', id));
-  const nodeId = home ?? inUse ?? nodes[0]?.id;
+  // The home may have joined again with a new id.
+  const likeliest = nodes.find((node) => nodeName(node) === single?.hostname) ?? nodes[0];
+  const nodeId = home ?? inUse ?? likeliest?.id;
   if (!isWanted || nodeId === undefined) return 'none';
   const base = (home !== undefined && single) || create(DataRecordSchema, { volume, nodeId, isNew: true });
   // Replicas have used the copies on these nodes, so they must not be marked as outdated.

@@ -1,6 +1,5 @@
 import { isOnNode, isRunnable, nameOf, nodeName, type DataLoss, type Service } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
-import { memberCount } from '../../../../specs/members.js';
 import {
   dataRecord,
   hasCopyOnEachNode,
@@ -23,8 +22,10 @@ interface SpreadChange {
 
 /** Warns if the replicas of a spread service get other copies of a volume, or if a copy loses its replica. */
 export function changedCopies(change: Change): readonly Problem[] {
-  return writtenServices(change).flatMap(({ old, next }) => {
-    if (old === undefined || memberCount(next) === 0) return [];
+  return writtenServices(change).flatMap(({ old: deployed, next }) => {
+    if (replicasOf(next) === 0) return [];
+    // A new service finds the copies of a removed one, as a stopped service finds its own.
+    const old = deployed ?? withoutReplicas(next);
     return volumesWithCopies(change, old, next).flatMap((volume) => problemsOf(change, { volume, old, next }));
   });
 }
@@ -32,7 +33,13 @@ export function changedCopies(change: Change): readonly Problem[] {
 /** Whether the service's nodes may have copies of a volume before or after the change, so that its tasks' places matter. */
 export function changesCopies(old: Service, next: Service): boolean {
   const hasCopies = spreadVolumes(old).length + spreadVolumes(next).length > 0;
-  return hasCopies && memberCount(next) > 0;
+  return hasCopies && replicasOf(next) > 0;
+}
+
+function withoutReplicas(service: Service): Service {
+  const { spec } = service;
+  if (spec?.mode.case !== 'replicated') return service;
+  return { ...service, spec: { ...spec, mode: { ...spec.mode, value: { ...spec.mode.value, replicas: 0n } } } };
 }
 
 function volumesWithCopies({ tx }: Change, old: Service, next: Service): readonly string[] {
@@ -41,7 +48,7 @@ function volumesWithCopies({ tx }: Change, old: Service, next: Service): readonl
     const record = dataRecord(tx, volume);
     // A record that a user has made keeps all replicas on its node.
     if (record !== undefined && !record.isUnlabelled) return false;
-    const isResumed = memberCount(old) === 0 && record !== undefined && nodesLeftByScaling(record).length > 0;
+    const isResumed = replicasOf(old) === 0 && record !== undefined && nodesLeftByScaling(record).length > 0;
     return isResumed || spreadVolumes(old).includes(volume) || spreadVolumes(next).includes(volume);
   });
 }
@@ -60,12 +67,12 @@ function problemsOf(change: Change, spread: SpreadChange): readonly Problem[] {
   const problems: Problem[] = losses.map((loss) => ({ service, text: loss.text, loss }));
   const node = tx.get('node', home ?? '');
   if (node === undefined) return problems;
-  if (memberCount(old) === 1 && spreadVolumes(next).includes(volume) && !spreadVolumes(old).includes(volume)) {
+  if (replicasOf(old) === 1 && spreadVolumes(next).includes(volume) && !spreadVolumes(old).includes(volume)) {
     const text = `only replicas of ${service} on ${nodeName(node)} have the files of volume ${volume}: other nodes have their own, which start EMPTY or as a replica has left them`;
     problems.push({ service, text });
   }
   const trouble = nodeTrouble(node);
-  if (returnsHome && trouble !== undefined && memberCount(old) > 1) {
+  if (returnsHome && trouble !== undefined && replicasOf(old) > 1) {
     const assign = commandLine(argv`swarmctl data assign ${volume} --node NODE`);
     const text = `${service} will wait for its first copy of volume ${volume} on ${nodeName(node)}, which is ${trouble}: to continue with another, run ${assign}`;
     problems.push({ service, text });
@@ -77,7 +84,7 @@ function problemsOf(change: Change, spread: SpreadChange): readonly Problem[] {
 function nodesBefore({ tx, facts }: Change, { volume, old }: SpreadChange): ReadonlySet<string> {
   const record = dataRecord(tx, volume);
   if (record === undefined) return new Set(placedTasks(facts.tasks, old).map(({ nodeId }) => nodeId));
-  return new Set([record.nodeId, ...(memberCount(old) === 0 ? nodesLeftByScaling(record) : [])]);
+  return new Set([record.nodeId, ...(replicasOf(old) === 0 ? nodesLeftByScaling(record) : [])]);
 }
 
 /** The nodes on which the service will have tasks. Undefined if that was not planned. */
@@ -98,12 +105,16 @@ function lossOnNode(
   const service = nameOf(next);
   const known = spreadRecord(change.tx, volume)?.nodeIds ?? [];
   // New replicas go to nodes with copies. If other nodes have copies too, they may not choose this one.
-  const isUndoneByScaling = memberCount(next) < memberCount(old) && known.every((id) => before.has(id));
-  const command = commandLine(argv`swarmctl service scale ${`${service}=${memberCount(old)}`}`);
+  const isUndoneByScaling = replicasOf(next) < replicasOf(old) && known.every((id) => before.has(id));
+  const command = commandLine(argv`swarmctl service scale ${`${service}=${replicasOf(old)}`}`);
   const advice = isUndoneByScaling ? { text: 'to use it again', command } : undefined;
   return leftCopy(change, { volume, nodeId }, `no replica of ${service} will use it`, advice);
 }
 
 function placedTasks(tasks: Change['facts']['tasks'], { id }: Service) {
   return tasks.filter((task) => task.serviceId === id && isOnNode(task) && isRunnable(task));
+}
+
+function replicasOf({ spec }: Service): number {
+  return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
 }
