@@ -1,6 +1,7 @@
 import type { PlanServiceResponse, Service } from '../../../api/index.js';
 import { replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { membersWith, objectsIn, type Member } from '../../../specs/member-health.js';
+import { hasMajorityWithout, isRunning } from '../../../specs/member-rule.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 
@@ -13,7 +14,7 @@ export function withTurns(tx: ReadTransaction, service: Service, plan: PlanServi
   const members = membersWith(service, objectsIn(tx));
   const group = members.length > 1 ? (memberOf(service) ?? '') : '';
   const unplaced = plan.slots.flatMap(({ slot, start }) => (start?.error ? slot : []));
-  const awaited = unplaced.length > 0 ? nodeOfSlots(tx, service, plan, unplaced) : nodeOfMajority(members);
+  const awaited = unplaced.length > 0 ? nodeOfSlots(tx, service, plan, unplaced) : nodeOfMajority(service, members);
   const order = `the members of ${group} are replaced one at a time; each old task stops before the new one starts`;
   return { ...plan, memberOf: group, awaitedNode: awaited ?? '', order: group === '' ? plan.order : order };
 }
@@ -31,8 +32,9 @@ function nodeOfSlots(
   return awaited.includes(undefined) ? undefined : awaited[0];
 }
 
-/** A node without which the group cannot spare a member. */
-function nodeOfMajority(members: readonly Member[]): string | undefined {
-  const awaited = members.flatMap((member) => (member.kind === 'without node' ? member.awaited : []));
-  return members.length - awaited.length - 1 > members.length / 2 ? undefined : awaited[0];
+/** A node without which the group cannot spare the service's member. One that does not run is replaced at once. */
+function nodeOfMajority({ id }: Service, members: readonly Member[]): string | undefined {
+  const own = members.find((member) => member.service.id === id && isRunning(member));
+  if (own === undefined || hasMajorityWithout([own], members)) return undefined;
+  return members.find((member) => member.kind === 'without node')?.awaited;
 }
