@@ -56,4 +56,5 @@ export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';
 export * from './volume-state.js';
+export * from './notices.js';
 export * from './old-sentences.js';

@@ -2,8 +2,24 @@ import { globSync, readFileSync } from 'node:fs';
 
 import { describe, expect, it } from 'vitest';
 
-import { create, PlannedStep_Action, PlannedStep_Cause, PlannedStepSchema } from './index.js';
-import { CAUSE_SENTENCES, stepFromOldDetail, withOldDetail } from './old-sentences.js';
+import {
+  create,
+  MoveDataResponseSchema,
+  noteNotice,
+  plainNotice,
+  PlannedStep_Action,
+  PlannedStep_Cause,
+  PlannedStepSchema,
+  warningNotice,
+} from './index.js';
+import {
+  CAUSE_SENTENCES,
+  moveWarningOf,
+  noticesOf,
+  stepFromOldDetail,
+  withOldDetail,
+  withOldNotes,
+} from './old-sentences.js';
 
 const { NO_CAUSE, NEW_DATA, NEW_LABELS, JOB_RUNS_AGAIN, HAS_COMPLETED, IS_RETRIED, STARTS_AGAIN } = PlannedStep_Cause;
 
@@ -31,6 +47,31 @@ describe('a planned step', () => {
     const refused = create(PlannedStepSchema, { action: PlannedStep_Action.REFUSE, detail });
     expect(stepFromOldDetail(refused)).toMatchObject({ reason: detail, warnings: [] });
   });
+});
+
+describe('the notices of a restore', () => {
+  const notices = [plainNotice('pg stays: it is intact'), noteNotice('a: b'), warningNotice('note: c')];
+  const notes = ['pg stays: it is intact', 'note: a: b', 'warning: note: c'];
+
+  it('are exchanged with release 0.14.0 as sentences', () => {
+    expect(withOldNotes(notices).notes).toEqual(notes);
+    expect(noticesOf({ notices: [], notes })).toEqual(notices);
+    expect(noticesOf({ notices: notices.slice(0, 1), notes })).toEqual(notices);
+  });
+
+  it('keep their kind whatever their words are', () => {
+    const typed = [plainNotice('warning: is the name of this volume')];
+    expect(noticesOf(withOldNotes(typed))).toEqual(typed);
+  });
+});
+
+it.each([
+  [{ step: 'warning: full' }, 'full'],
+  [{ step: 'copying' }, undefined],
+  [{ step: 'careful', warning: 'full' }, 'full'],
+  [{ step: 'warning: full', warning: '' }, undefined],
+])('reads the words of a step only if its leader lacks the field: %o', (message, warning) => {
+  expect(moveWarningOf(create(MoveDataResponseSchema, message))).toBe(warning);
 });
 
 /** A string or a pattern that begins with a word and a space. */
@@ -63,6 +104,11 @@ describe("the words of a leader's sentences", () => {
       ...linesThat(READS_PROSE, 'src/{api,specs,features,client,cli,dashboard}/**/*.ts'),
       ...linesThat(READS_WORDS, RENDERERS),
     ]).toEqual([]);
+  });
+
+  it('begin with no prefix that stands for a field of a restore or a move', () => {
+    const senders = 'src/features/{backups/{manager,model},data/manager}/*.ts';
+    expect(linesThat(/['"`]warning: /, senders)).toEqual([]);
   });
 
   it.each([

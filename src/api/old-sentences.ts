@@ -1,7 +1,17 @@
 // The only file that finds its way by the words of another program's sentences. Earlier releases store and send some
 // facts only as sentences, and read them back from ours. Stock managers drop the typed notes. So the sentences here
 // never change, whatever the current ones say.
-import { PlannedStep_Action, PlannedStep_Cause, type PlannedStep } from './messages.js';
+import { create } from './codec/index.js';
+import {
+  Notice_Kind,
+  NoticeSchema,
+  PlannedStep_Action,
+  PlannedStep_Cause,
+  type DataLoss,
+  type MoveDataResponse,
+  type Notice,
+  type PlannedStep,
+} from './messages.js';
 
 interface OldWait {
   readonly state: 'waiting' | 'blocked' | 'failed';
@@ -61,6 +71,12 @@ export function isUnsupportedInOldOutcome(error: string): boolean {
 
 const WARNING = 'warning: ';
 
+const NOTICE_PREFIXES: Readonly<Record<Notice_Kind, string>> = {
+  [Notice_Kind.PLAIN]: '',
+  [Notice_Kind.NOTE]: 'note: ',
+  [Notice_Kind.WARNING]: WARNING,
+};
+
 /** How the `detail` of a planned step begins. */
 export const CAUSE_SENTENCES: Readonly<Record<PlannedStep_Cause, string>> = {
   [PlannedStep_Cause.NO_CAUSE]: '',
@@ -88,7 +104,56 @@ export function stepFromOldDetail(step: PlannedStep): PlannedStep {
   return { ...step, cause, reason, warnings };
 }
 
-/** The text of the warning, if this line of a list of notes or of a move's steps is one. */
+/** The warning of a copy that is left behind quotes the switch of volumes that leaves it. */
+export function isQuotedIn(warnings: readonly string[], volumeSwitch: string): boolean {
+  return warnings.some((text) => text.includes(volumeSwitch));
+}
+
+interface PlanRisks {
+  readonly risks: readonly string[];
+  readonly losses: readonly DataLoss[];
+  readonly volumeSwitches: readonly string[];
+}
+
+/** The risks of a plan, and those of its `volume_switches` that nothing else tells. Older leaders send only the latter. */
+export function risksOf({ risks, losses, volumeSwitches }: PlanRisks): string[] {
+  const told = [...risks, ...losses.map(({ text }) => text)];
+  return [...risks, ...volumeSwitches.filter((text) => !isQuotedIn(told, text))];
+}
+
+/** Notices, and the sentences in which clients up to 0.14.0 get them. */
+interface Notices {
+  readonly notices: Notice[];
+  readonly notes: string[];
+}
+
+export function withOldNotes(notices: readonly Notice[]): Notices {
+  return { notices: [...notices], notes: notices.map(({ kind, text }) => NOTICE_PREFIXES[kind] + text) };
+}
+
+/** Leaders up to 0.14.0 send only sentences, and may have added some to a restore that a later one has begun. */
+export function noticesOf({ notices, notes }: Notices): readonly Notice[] {
+  return notices.length >= notes.length ? notices : notes.map(noticeInLine);
+}
+
+/** Also reads the lines that the scripts of backups print. Their jobs may come from any release. */
+export function noticeInLine(line: string): Notice {
+  const { WARNING: warning, NOTE: note, PLAIN: plain } = Notice_Kind;
+  const kind = [warning, note].find((one) => line.startsWith(NOTICE_PREFIXES[one])) ?? plain;
+  return create(NoticeSchema, { kind, text: line.slice(NOTICE_PREFIXES[kind].length) });
+}
+
+/** The step of a move by which clients up to 0.14.0 get a warning. */
+export function oldStepOf(warning: string): string {
+  return WARNING + warning;
+}
+
+/** The warning in a message of a move. Leaders up to 0.14.0 send it only as a step. */
+export function moveWarningOf({ warning, step }: MoveDataResponse): string | undefined {
+  return warning === undefined ? warningInLine(step) : warning || undefined;
+}
+
+/** The text of the warning, if this line of a list of notes is one. */
 export function warningInLine(line: string): string | undefined {
   return line.toLowerCase().startsWith(WARNING) ? line.slice(WARNING.length) : undefined;
 }

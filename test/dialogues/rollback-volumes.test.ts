@@ -130,6 +130,6 @@ it('warns a client that makes no checks of the other volume', async () => {
 
 it('warns of the other volume after a rollback by label', async () => {
   await deploy('db:1', 'pg2');
-  expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toContain(`warning: ${SWITCH}`);
+  expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toContain(SWITCH);
   expect(mounted()).toEqual(['pg']);
 });

@@ -309,7 +309,10 @@ describe('another name', () => {
     expect(await deploy(kvFile({ replicas: 2 }))).not.toContain('warning');
     const said = await deploy(kvFile({}, { name: 'shop_kv2' }));
     expect(said).toMatch(new RegExp(`warning: shop_kv on ${first} .*"name: shop_kv".* running`));
-    expect(await run('stack rollback shop --yes')).toMatch(/warning: shop_kv2 on .* running/);
+    expect(said.match(/warning:|changes from volume shop_kv to shop_kv2/g)).toHaveLength(2);
+    const rolledBack = await run('stack rollback shop --yes');
+    expect(rolledBack).toMatch(/warning: shop_kv2 on .* running/);
+    expect(rolledBack.match(/warning:|changes from volume shop_kv2 to shop_kv,/g)).toHaveLength(2);
   });
 
   it('for the volumes of slots names each of them', async () => {

@@ -1,4 +1,4 @@
-import { warningInLine, type MoveDataResponse } from '../../../api/index.js';
+import type { MoveDataResponse } from '../../../api/index.js';
 import { Code, isSwarmError, listOf, SwarmError, within } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import {
@@ -82,13 +82,12 @@ async function move(
 
 function progressShower(session: Session, show: ShowStep): Report<MoveEvent> {
   const startsMs = new Map<string, number>();
-  return ({ step, bytes, totalBytes, losses }) => {
-    if (losses !== undefined) return session.report.warnOfLosses(losses);
+  return (event) => {
+    if (event.kind === 'losses') return session.report.warnOfLosses(event.losses);
+    if (event.kind === 'warning') return session.report.warn(event.text);
+    const { step, bytes, totalBytes } = event;
     const nowMs = session.clock.monotonicMs();
     if (!startsMs.has(step)) startsMs.set(step, nowMs);
-    // A warning comes before the outage, while Ctrl-C can still avoid it.
-    const warning = warningInLine(step);
-    if (warning !== undefined) return session.report.warn(warning);
     const elapsedMs = nowMs - (startsMs.get(step) ?? nowMs);
     return show(step, { amount: bytes === 0n ? '' : copyProgress(bytes, totalBytes, elapsedMs) });
   };

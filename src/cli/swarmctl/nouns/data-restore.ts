@@ -4,6 +4,8 @@ import {
   create,
   msFromTimestamp,
   nodeName,
+  noticeLine,
+  noticesOf,
   Restore_State,
   RestoreMethod,
   RestoreMode,
@@ -36,12 +38,12 @@ import { UsageError } from '../usage-error.js';
 import { jobNotes, repositoryOptions, repositoryTaskIn, type RepositoryFlags } from './data-backups.js';
 import {
   alternativeLines,
+  describeSnapshot,
   keptLines,
   losesData,
   obstacleText,
-  planLines,
+  planNotices,
   resultLines,
-  snapshotLines,
   stepText,
   undoAdvice,
 } from './restore-texts.js';
@@ -187,9 +189,10 @@ async function carryOut(session: Session, restore: Restore, flags: RestoreFlags)
   const shownName = await readVolumeNames(session);
   const end = await awaitEnd(session, restore, shownName);
   // A task may stay unhealthy until the user has acted on one of these.
-  for (const { place, notes } of end.restore.volumes) {
-    for (const line of notes)
-      await session.report.note(line.replace(': ', () => `: ${shownName(place?.volume ?? '')}: `));
+  for (const restored of end.restore.volumes) {
+    const name = shownName(restored.place?.volume ?? '');
+    for (const notice of noticesOf(restored))
+      await session.report.note(noticeLine({ ...notice, text: `${name}: ${notice.text}` }));
   }
   return end;
 }
@@ -257,7 +260,7 @@ function modeIn({ as, test, undo }: RestoreFlags): RestoreMode {
 async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: Restore, flags: RestoreFlags) {
   const mode = modeIn(flags);
   const shownName = await readVolumeNames(session);
-  await session.report.tell([...volumes.flatMap((one) => planLines(one, mode, shownName)), ...plan.notes]);
+  await session.report.notices([...volumes.flatMap((one) => planNotices(one, mode, shownName)), ...noticesOf(plan)]);
   if (mode === RestoreMode.COPY || mode === RestoreMode.TEST || volumes.length === 0) return session.report.settle();
   if (plan.services.length > 0)
     await session.report.note(`for the switch, these services restart: ${listOf(plan.services, Infinity)}`);
@@ -335,7 +338,10 @@ async function underOlderLeader(session: Session, request: RestoreRequest, node:
   const { volumes, copy, snapshot: id, from, repository } = request;
   if (request.mode !== RestoreMode.COPY || node === undefined) throw refusal(OLDER_LEADER);
   await restoreCopy(session, { volume: volumes[0] ?? '', copy, node, id, from, repository }, (event) => {
-    if (event.kind === 'restoring') return session.note(`restoring ${snapshotLines(event).join('\n')}`);
+    if (event.kind === 'restoring') {
+      const { what, cautions } = describeSnapshot(event);
+      return session.note([`restoring ${what}`, ...cautions.map(noticeLine)].join('\n'));
+    }
     return event.kind === 'interrupted'
       ? session.note(`swarmctl: interrupted; ${event.warning}`)
       : jobNotes(session)(event);

@@ -1,9 +1,13 @@
 import {
+  noteNotice,
+  plainNotice,
   Restore_State,
   RestoredVolume_Refill,
   RestoredVolume_Start,
   RestoreMode,
+  warningNotice,
   type BackupSnapshot,
+  type Notice,
   type Restore,
   type RestoredVolume,
 } from '../../../api/index.js';
@@ -26,36 +30,39 @@ export function kindText(kind: string): string {
   return kind === 'files' ? kind : `${kind} dump`;
 }
 
-/** What the user must know of a snapshot. The first line follows a verb. */
-export function snapshotLines({ snapshot, isForeign, skipsUnfinished }: Choice, name = snapshot.volume): string[] {
+/** What the user must know of a snapshot. `what` follows a verb. */
+export function describeSnapshot({ snapshot, isForeign, skipsUnfinished }: Choice, name = snapshot.volume) {
   const { time, state, kind, files, bytes } = snapshot;
   const size = `${kind === 'files' ? counted(files, 'file') : kindText(kind)}, ${humanSize(BigInt(bytes))}`;
   const id = shortId(snapshot as Snapshot);
   const origin = originOf(snapshot as Snapshot);
-  return [
-    `snapshot ${id}${name === '' ? '' : ` of ${name}`}, taken at ${time}: ${size}`,
-    ...(isForeign ? [`note: this snapshot is from another stack or swarm: ${origin}`] : []),
-    ...(state in CAUTIONS ? [`warning: snapshot ${id} ${CAUTIONS[state]}`] : []),
-    ...(skipsUnfinished ? ['note: later snapshots are unfinished'] : []),
+  const cautions = [
+    ...(isForeign ? [noteNotice(`this snapshot is from another stack or swarm: ${origin}`)] : []),
+    ...(state in CAUTIONS ? [warningNotice(`snapshot ${id} ${CAUTIONS[state]}`)] : []),
+    ...(skipsUnfinished ? [noteNotice('later snapshots are unfinished')] : []),
   ];
+  return { what: `snapshot ${id}${name === '' ? '' : ` of ${name}`}, taken at ${time}: ${size}`, cautions };
 }
 
 /** What is about to happen to one volume. */
-export function planLines(one: RestoredVolume, mode: RestoreMode, shownName: (volume: string) => string): string[] {
+export function planNotices(one: RestoredVolume, mode: RestoreMode, shownName: (volume: string) => string): Notice[] {
   const { place, snapshot, nodeName } = one;
   const name = shownName(place?.volume ?? '');
   const isOwn = mode === RestoreMode.REPLACE && snapshot?.volume === place?.volume;
-  const [what, ...cautions] = snapshot
-    ? snapshotLines({ ...one, snapshot }, isOwn ? '' : shownName(snapshot.volume))
-    : [];
+  const { what, cautions = [] } = snapshot
+    ? describeSnapshot({ ...one, snapshot }, isOwn ? '' : shownName(snapshot.volume))
+    : {};
   if (one.loadedWith !== '') {
     const loaded = `${name} on ${nodeName} gets only what the load of the dump of ${shownName(one.loadedWith)} writes there`;
-    return mode === RestoreMode.TEST ? [] : [loaded];
+    return mode === RestoreMode.TEST ? [] : [plainNotice(loaded)];
   }
-  if (mode === RestoreMode.COPY) return [`restoring ${what}`, ...cautions];
-  if (mode === RestoreMode.TEST) return [`testing on ${nodeName}: ${what}`, ...cautions];
-  if (one.lack !== '') return [`${losesData(one) ? 'warning: ' : ''}${name} ${withoutSnapshot(one)}`];
-  return [`${name} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`, ...cautions];
+  if (mode === RestoreMode.COPY) return [plainNotice(`restoring ${what}`), ...cautions];
+  if (mode === RestoreMode.TEST) return [plainNotice(`testing on ${nodeName}: ${what}`), ...cautions];
+  if (one.lack !== '') return [(losesData(one) ? warningNotice : plainNotice)(`${name} ${withoutSnapshot(one)}`)];
+  return [
+    plainNotice(`${name} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`),
+    ...cautions,
+  ];
 }
 
 /** Whether the user has to agree to continue without the volume's files. */

@@ -1,4 +1,12 @@
-import { warningInLine, type DataLoss } from '../../../api/index.js';
+import {
+  Notice_Kind,
+  noticeLine,
+  plainNotice,
+  warningInLine,
+  warningNotice,
+  type DataLoss,
+  type Notice,
+} from '../../../api/index.js';
 import { errorText, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
@@ -183,10 +191,20 @@ export class Reporter {
     }
   }
 
-  /** For a list of notes in which some begin with `warning:`. Those come last. */
-  async tell(texts: readonly string[]): Promise<void> {
-    for (const text of texts) if (warningInLine(text) === undefined) await this.note(text);
-    for (const warning of texts.flatMap((text) => warningInLine(text) ?? [])) {
+  /** For a list of notes in which some begin with `warning:`. */
+  tell(texts: readonly string[]): Promise<void> {
+    const noticeOf = (text: string): Notice => {
+      const warning = warningInLine(text);
+      return warning === undefined ? plainNotice(text) : warningNotice(warning);
+    };
+    return this.notices(texts.map(noticeOf));
+  }
+
+  /** Shows the warnings last. */
+  async notices(notices: readonly Notice[]): Promise<void> {
+    const isWarning = ({ kind }: Notice): boolean => kind === Notice_Kind.WARNING;
+    for (const notice of notices) if (!isWarning(notice)) await this.note(noticeLine(notice));
+    for (const { text: warning } of notices.filter(isWarning)) {
       const [first = '', ...rest] = warning.split('\n');
       this.warn(first, ...rest.map((line) => ({ text: line.trim() })));
     }

@@ -1,4 +1,4 @@
-import { PlannedStep_Action, warningInLine, type NodeVerdict, type StackPlan } from '../../../api/index.js';
+import { PlannedStep_Action, risksOf, warningInLine, type NodeVerdict, type StackPlan } from '../../../api/index.js';
 import { counted, listOf, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
 import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -62,10 +62,11 @@ function reshapes({ action, plan }: ShownStep): boolean {
   return action === PlannedStep_Action.CREATE || plan.differences.some(({ topic }) => !DAILY_TOPICS.includes(topic));
 }
 
-function warningsOf({ name, plan, risks, volumeSwitches, ...step }: ShownStep): readonly string[] {
+function warningsOf(step: ShownStep): readonly string[] {
+  const { name, plan, risks } = step;
   const own = [...(plan?.warnings ?? []).filter((text) => !risks.includes(text)), ...step.warnings];
   const named = own.map((text) => (text.includes(name) ? text : `${name}: ${text}`));
-  const warnings = [...named, ...risks, ...volumeSwitches].map(oneLine);
+  const warnings = [...named, ...risksOf(step)].map(oneLine);
   const errors = (plan?.slots ?? []).flatMap(({ start }) => start?.error || []);
   if (plan === undefined || errors.length === 0 || plan.awaitedNode !== '') return warnings;
   const unplaced = `${counted(errors.length, 'task')} of ${name} cannot be scheduled: ${errors[0]}`;

@@ -83,15 +83,21 @@ export class TakeoverSteps {
       const found = verdictOn(takeover, deployment, { waitedMs: nowMs - startMs, stalledMs: nowMs - lastNotStalledMs });
       return found && { ...found, deployment };
     });
-    const mask = store.view((tx) => this.#maskOf(tx, takeover));
-    const logs = verdict?.state === REVERTING ? await this.#logs(verdict.deployment, mask) : [];
-    const reason = mask(verdict?.reason ?? '');
+    const failure = verdict?.state === REVERTING ? await this.#maskedFailure(takeover, verdict) : undefined;
     const jobs = store.view((tx) => jobsOf(tx, verdict?.deployment));
-    return this.#put({ ...withoutVariables(takeover), ...verdict, ...jobs, reason, logs }, (tx) => {
+    return this.#put({ ...withoutVariables(takeover), ...verdict, ...jobs, ...failure }, (tx) => {
       if (verdict?.state !== Takeover_State.FINISHING) return;
       const variables = merged(takeover.request?.variables ?? [], storedVariables(tx, this.stack));
       putVariables(tx, this.deps.random, this.stack, variables);
     });
+  }
+
+  async #maskedFailure(
+    takeover: Takeover,
+    { reason, deployment }: { readonly reason: string; readonly deployment: Deployment | undefined },
+  ): Promise<Pick<Takeover, 'reason' | 'logs'>> {
+    const mask = this.deps.store.view((tx) => this.#maskOf(tx, takeover));
+    return { reason: mask(reason), logs: await this.#logs(deployment, mask) };
   }
 
   /** A revert removes the services, so a later reader of the record could no longer know which values to hide. */

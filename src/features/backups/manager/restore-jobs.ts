@@ -3,8 +3,11 @@ import {
   create,
   isComplete,
   LogStream,
+  noticeInLine,
   RestoreRequestSchema,
+  warningNotice,
   type Logs,
+  type Notice,
   type Restore,
   type RestoredVolume,
   type Task,
@@ -49,13 +52,15 @@ export function explain(task: Task, { connectLogs }: RestoreDeps, signal: AbortS
 }
 
 /** The notes in the log of a completed load or trial start. A log that cannot be read only gives a warning. */
-export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: AbortSignal): Promise<string[]> {
+export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: AbortSignal): Promise<Notice[]> {
   if (scratchIn(task.spec) === undefined) return [];
   try {
-    return notesIn(await logOf(connectLogs(), task.id, LogStream.STDOUT, signal)).map((line) => oneLine(line));
+    return notesIn(await logOf(connectLogs(), task.id, LogStream.STDOUT, signal)).map((line) =>
+      noticeInLine(oneLine(line)),
+    );
   } catch (error) {
     signal.throwIfAborted();
-    return [`warning: cannot read whether the load has left out an index or a trigger: ${errorText(error)}`];
+    return [warningNotice(`cannot read whether the load has left out an index or a trigger: ${errorText(error)}`)];
   }
 }
 

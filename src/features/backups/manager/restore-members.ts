@@ -1,5 +1,12 @@
 // What a restore does differently for the members of a replicated group.
-import { RestoreMode, type RestoredVolume, type RestoreRequest } from '../../../api/index.js';
+import {
+  noteNotice,
+  RestoreMode,
+  warningNotice,
+  type Notice,
+  type RestoredVolume,
+  type RestoreRequest,
+} from '../../../api/index.js';
 import { argv, commandLine, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { checkMembersOfRestore, isNodeLost } from '../../data/manager/index.js';
@@ -9,11 +16,11 @@ import { runsPatroni, serverOf } from '../model/database-server.js';
 import { chooseSnapshot, seriesInStack, type Snapshot } from '../model/index.js';
 import { interchangeableVolumes } from '../model/member-volumes.js';
 import type { ChosenSnapshot, SnapshotSelector } from '../model/snapshots.js';
-import { placeOf } from './restore-records.js';
+import { placeOf, withNotice } from './restore-records.js';
 import { sourceInStack } from './restore-sources.js';
 
 const PATRONI_STEPS =
-  'note: if Patroni elects no primary because etcd remembers later data, run patronictl failover --force --candidate MEMBER in a member; ' +
+  'if Patroni elects no primary because etcd remembers later data, run patronictl failover --force --candidate MEMBER in a member; ' +
   'if a standby does not stream, run patronictl reinit CLUSTER MEMBER';
 
 /** Whether the restore replaces the files of a server that Patroni runs. */
@@ -32,7 +39,7 @@ export function choosePatroniFiles(
   request: RestoreRequest,
   all: readonly Snapshot[],
   own: SnapshotSelector,
-): ChosenSnapshot & { readonly notes: string[] } {
+): ChosenSnapshot & { readonly notices: Notice[] } {
   const fellows = interchangeableVolumes(tx, own.volume).map((volume) => {
     const series = sourceInStack(tx, volume, request)?.settings ?? seriesInStack(request.stack, volume);
     return { ...own, volume, series };
@@ -49,7 +56,7 @@ export function choosePatroniFiles(
     .sort((a, b) => generation(a) - generation(b) || order(a) - order(b))
     .at(-1);
   const chosen = own.method === 'dump' ? undefined : (newest ?? chooseSnapshot(all, { ...own, method: undefined }));
-  if (chosen?.snapshot.kind === 'files') return { ...chosen, alternative: undefined, notes: [] };
+  if (chosen?.snapshot.kind === 'files') return { ...chosen, alternative: undefined, notices: [] };
   const exporting = commandLine(argv`swarmctl data export ${own.volume}`);
   throw refusal(
     `a dump would make ${own.volume} a new database, which Patroni rejects: restore its files, or get the dump with ${exporting}, and load it into the primary with psql`,
@@ -73,7 +80,7 @@ export function checkGroups(tx: ReadTransaction, volumes: readonly RestoredVolum
 }
 
 /** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */
-export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly RestoredVolume[]): readonly string[] {
+export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly RestoredVolume[]): readonly Notice[] {
   const names = volumes.map((restored) => placeOf(restored).volume);
   const hasFiles = (volume: string): boolean => {
     const record = dataRecord(tx, volume);
@@ -85,9 +92,9 @@ export function partialGroupWarnings(tx: ReadTransaction, volumes: readonly Rest
     const keeping = fellows.filter((fellow) => !names.includes(fellow) && hasFiles(fellow));
     if (keeping.length === 0) return [];
     const command = commandLine(argv`swarmctl data restore ${[volume, ...fellows].sort()}`);
-    return `warning: other members of the replicated group keep their newer data in ${listOf(keeping, Infinity)}, which may replace the restored data: to set the whole group back, run ${command}`;
+    return `other members of the replicated group keep their newer data in ${listOf(keeping, Infinity)}, which may replace the restored data: to set the whole group back, run ${command}`;
   });
-  return [...new Set(warnings)];
+  return [...new Set(warnings)].map(warningNotice);
 }
 
 /** Adds a note with the commands that Patroni may need after the switch. Only the last Patroni volume gets it. */
@@ -99,7 +106,5 @@ export function withPatroniSteps(
   const last = volumes.findLast(
     (restored) => restored.snapshot && replacesPatroni(tx, request, placeOf(restored).volume),
   );
-  return volumes.map((restored) =>
-    restored === last ? { ...restored, notes: [...restored.notes, PATRONI_STEPS] } : restored,
-  );
+  return volumes.map((restored) => (restored === last ? withNotice(restored, noteNotice(PATRONI_STEPS)) : restored));
 }

@@ -33,7 +33,7 @@ export function passwordWarnings(
   const { volume, nodeId } = placeOf(restored);
   const snapshot = snapshots.find(({ id }) => id === restored.snapshot?.id);
   const server = serverOf(tx, volume);
-  const beginning = `warning: the database in ${volume} gets the passwords of`;
+  const beginning = `the database in ${volume} gets the passwords of`;
   if (server === undefined) {
     const isDatabase =
       snapshot?.kind === 'files' && (snapshot.fingerprint !== '' || restored.alternative !== undefined);
@@ -49,7 +49,7 @@ export function passwordWarnings(
   const clients = clientsWithOtherPasswords(tx, server.service, Date.parse(snapshot.time));
   if (clients.length === 0) return [];
   return [
-    `warning: the password of ${listOf(clients)} is not in the variables of ${nameOf(server.service)}, ` +
+    `the password of ${listOf(clients)} is not in the variables of ${nameOf(server.service)}, ` +
       `so the restored database may reject it: then set it there, with swarmctl task exec`,
   ];
 }

@@ -6,7 +6,9 @@ import {
   RestoredVolumeSchema,
   RestoreMode,
   stackOf,
+  warningNotice,
   type DataRecord,
+  type Notice,
   type RestoredVolume,
   type RestoreRequest,
 } from '../../../api/index.js';
@@ -39,7 +41,7 @@ export interface Planning {
   /** Tells why the services of some volumes could not run on a node. */
   readonly obstaclesOn: Replacer['obstaclesOn'];
   /** Messages for the user. Each step of the planning appends its own. */
-  readonly notes: string[];
+  readonly notices: Notice[];
 }
 
 /** The records of the volumes that the stack's services mount. */
@@ -70,7 +72,7 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
     if (leavesLiveNode && obstacles.length > 0) throw refusal(`--node ${nodeName(tx, nodeId)}: ${obstacles[0]}`);
     const arrival = `${first} goes to ${nodeName(tx, nodeId)}`;
     for (const obstacle of obstacles) {
-      plan.notes.push(`warning: ${arrival}, and ${obstacle}: ${placementRemedy(tx, nodeId, together)}`);
+      plan.notices.push(warningNotice(`${arrival}, and ${obstacle}: ${placementRemedy(tx, nodeId, together)}`));
     }
     const fellow = leaving.length === 0 ? undefined : fellowOn(tx, nodeId, together, placed);
     if (fellow !== undefined && plan.request.nodeId === '') {
@@ -78,7 +80,8 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
         `${first} needs a node without another member of its replicated group, and each ready node has one: add a node, or name one with --to`,
       );
     }
-    if (fellow !== undefined) plan.notes.push(`warning: ${arrival}, which has ${fellow} of the same replicated group`);
+    if (fellow !== undefined)
+      plan.notices.push(warningNotice(`${arrival}, which has ${fellow} of the same replicated group`));
     for (const volume of together) {
       if (!volumes.includes(volume) && !leaving.some((record) => record.volume === volume)) continue;
       if (placed.some((other) => placeOf(other).volume === volume)) continue;

@@ -4,11 +4,16 @@ import {
   BackupSnapshotSchema,
   containerOfSpec,
   create,
+  noteNotice,
+  plainNotice,
   RestoredVolume_Refill,
   RestoreMode,
   RestoreSchema,
+  warningNotice,
+  withOldNotes,
   type DataLoss,
   type DataRecord,
+  type Notice,
   type Restore,
   type RestoredVolume,
   type RestoreRequest,
@@ -72,10 +77,14 @@ export class RestorePlanner {
     private readonly signal: AbortSignal,
   ) {
     const obstaclesOn = deps.replacer.obstaclesOn.bind(deps.replacer);
-    this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, notes: [] };
+    this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, notices: [] };
   }
 
-  async run(): Promise<{ readonly restore: Restore; readonly notes: readonly string[]; readonly losses: DataLoss[] }> {
+  async run(): Promise<{
+    readonly restore: Restore;
+    readonly notices: readonly Notice[];
+    readonly losses: DataLoss[];
+  }> {
     const { request, deps } = this;
     checkRequest(request);
     await this.#untilNodesAreKnown();
@@ -96,9 +105,9 @@ export class RestorePlanner {
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
     const changing = switches ? affected.map((restored) => withStateOfHome(restored, copies)) : affected;
-    this.#plan.notes.push(...this.#passwordWarnings(changing));
+    this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));
     if (request.mode === RestoreMode.REPLACE) {
-      this.#plan.notes.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
+      this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
     }
     const restore = create(RestoreSchema, {
       id: this.#plan.id,
@@ -113,7 +122,7 @@ export class RestorePlanner {
       ...lossesOfRestore(tx, request.mode, restore.volumes, copies),
       ...lossesOfFellows(tx, switched),
     ]);
-    return { restore: { ...restore, settings }, notes: this.#plan.notes, losses };
+    return { restore: { ...restore, settings }, notices: this.#plan.notices, losses };
   }
 
   #passwordWarnings(volumes: readonly RestoredVolume[]): readonly string[] {
@@ -163,7 +172,7 @@ export class RestorePlanner {
     if (restored.lack === '' || restored.isHomeLost || this.#lost.has(volume)) return true;
     if (homeId !== nodeId)
       throw refusal(`${volume} would lose its files by going to ${restored.nodeName}: ${restored.lack}`);
-    this.#plan.notes.push(`${volume} stays as it is: ${restored.lack}`);
+    this.#plan.notices.push(plainNotice(`${volume} stays as it is: ${restored.lack}`));
     return false;
   }
 
@@ -189,7 +198,10 @@ export class RestorePlanner {
       if (!isTest && (await deps.replacer.isLost(record, signal))) this.#lost.add(volume);
       const isAskedFor = isTest || request.from !== undefined;
       if (this.#lost.has(volume) || (isAskedFor && hasSource)) wanted.push(volume);
-      else this.#plan.notes.push(`${volume} ${isAskedFor ? 'has no backup' : 'is not lost'}, and stays as it is`);
+      else
+        this.#plan.notices.push(
+          plainNotice(`${volume} ${isAskedFor ? 'has no backup' : 'is not lost'}, and stays as it is`),
+        );
     }
     return wanted;
   }
@@ -234,7 +246,7 @@ export class RestorePlanner {
       const target = deps.store.view((tx) => restoreTargetOf(tx, used, source.job, nodeId));
       const method = METHOD_NAMES[request.method];
       const selector = { volume: backedUp, series, lineage, id, from: request.from, method };
-      const { snapshot, alternative, ...rest } = deps.store.view((tx) =>
+      const { snapshot, alternative, notices, ...rest } = deps.store.view((tx) =>
         replacesPatroni(tx, request, volume)
           ? choosePatroniFiles(tx, request, all, selector)
           : chooseForRestore(all, selector, target, isNamed),
@@ -242,13 +254,16 @@ export class RestorePlanner {
       const chosen = {
         ...restored,
         ...rest,
+        ...withOldNotes(notices),
         snapshot: create(BackupSnapshotSchema, snapshot),
         alternative: alternative && create(BackupSnapshotSchema, alternative),
       };
       deps.store.view((tx) => fillTask(tx, request, chosen, deps.judgeEntry));
       if (source.settings?.load !== undefined && !['files', 'custom'].includes(snapshot.kind)) {
-        this.#plan.notes.push(
-          `note: the command in ${BACKUP_LOAD_LABEL} loads this ${snapshot.kind} dump of ${volume}; for the built-in load, deploy without that label`,
+        this.#plan.notices.push(
+          noteNotice(
+            `the command in ${BACKUP_LOAD_LABEL} loads this ${snapshot.kind} dump of ${volume}; for the built-in load, deploy without that label`,
+          ),
         );
       }
       return chosen;

@@ -1,10 +1,13 @@
 // The stored record of each restore, and small readers of it. proto/swarmkit/v1/restores.proto explains the fields.
 import {
   create,
+  noticesOf,
   ReplacementSchema,
   Restore_State,
   RestoreMode,
   RestoreSchema,
+  withOldNotes,
+  type Notice,
   type Replacement,
   type Restore,
   type RestoredVolume,
@@ -44,6 +47,11 @@ export function modeOf({ request }: Restore): RestoreMode {
  */
 export function placeOf({ place }: RestoredVolume): Replacement {
   return place ?? create(ReplacementSchema);
+}
+
+/** Adds something that the user must know once the volume is restored. */
+export function withNotice(restored: RestoredVolume, notice: Notice): RestoredVolume {
+  return { ...restored, ...withOldNotes([...noticesOf(restored), notice]) };
 }
 
 /** All volumes that the restore fills: first the copies of settings volumes, and then the restored volumes. */

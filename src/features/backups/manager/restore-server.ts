@@ -3,11 +3,13 @@ import { equals } from '@bufbuild/protobuf';
 import {
   isPaused,
   nameOf,
+  noteNotice,
   Restore_State,
   RestoreMethod,
   RestoreMode,
   RestoreRequestSchema,
   Restores,
+  withOldNotes,
   type CancelRestoreRequest,
   type ListSnapshotsRequest,
   type Restore,
@@ -105,17 +107,17 @@ export class RestoreServer implements Component {
     const followed = earlier.find(isUnderWay) ?? earlier.find(stillHolds);
     if (followed !== undefined) return { restore: followed };
     await this.tester.giveWay('a restore', signal);
-    const { restore, notes, losses } = await new RestorePlanner(request, this.#deps, signal)
+    const { restore, notices, losses } = await new RestorePlanner(request, this.#deps, signal)
       .run()
       .catch(async (error: unknown) => {
         if (!signal.aborted) await this.tester.noteRefusal(request, error);
         throw error;
       });
     const failures = earlier.flatMap(({ error }) =>
-      error === '' ? [] : `note: an earlier attempt has failed: ${error}`,
+      error === '' ? [] : noteNotice(`an earlier attempt has failed: ${error}`),
     );
     const services = store.view((tx) => switchedBy(tx, restore)).map(nameOf);
-    return { restore, notes: [...failures, ...notes], services, losses };
+    return { restore, ...withOldNotes([...failures, ...notices]), services, losses };
   }
 
   #start(tx: WriteTransaction, plan: Restore | undefined): void {

@@ -8,7 +8,9 @@ import {
   RestoredVolumeSchema,
   RestoreMode,
   stackOf,
+  warningNotice,
   type BackupSnapshot,
+  type Notice,
   type Restore,
   type RestoredVolume,
   type RestoreRequest,
@@ -99,14 +101,16 @@ export function bindWarnings(
   { request }: Restore,
   restored: RestoredVolume,
   deps: RestoreDeps,
-): string[] {
+): Notice[] {
   const server =
     request?.mode === RestoreMode.TEST ? scratchServerService(tx, request, restored, deps.judgeEntry) : undefined;
   const isUnknownProgram = server?.program === undefined && restored.snapshot?.kind === 'files';
   const paths = server === undefined || isUnknownProgram ? [] : boundSettings(server);
   if (paths.length === 0) return [];
   return [
-    `warning: the test has used ${listOf(paths)} on ${restored.nodeName}, which no backup has: keep a copy for a new node`,
+    warningNotice(
+      `the test has used ${listOf(paths)} on ${restored.nodeName}, which no backup has: keep a copy for a new node`,
+    ),
   ];
 }
 

@@ -4,8 +4,11 @@ import {
   create,
   Mount_Type,
   MountSchema,
+  noteNotice,
   RestoredVolume_Start,
   RestoreMode,
+  warningNotice,
+  type Notice,
   type Restore,
   type RestoredVolume,
   type RestoreRequest,
@@ -23,7 +26,7 @@ import { pipeIn, scratchIn } from '../model/pipe.js';
 import { resticTask, type ServerAccess } from '../model/restic-task.js';
 import { fingerprintOf } from '../model/restore-method.js';
 import { otherVolumes } from '../model/service-volumes.js';
-import { incomingOf, placeOf, settingsFor } from './restore-records.js';
+import { incomingOf, placeOf, settingsFor, withNotice } from './restore-records.js';
 import { serverAccessFor, sourceInRestore } from './restore-sources.js';
 
 /**
@@ -59,7 +62,7 @@ export function planStarts(
   return volumes.map((restored) => {
     const { first = '', obstacle } = plans.get(placeOf(restored).volume) ?? {};
     if (obstacle === undefined) return { ...restored, startedWith: first };
-    return isTest ? { ...restored, notes: [...restored.notes, onlyFiles(obstacle)] } : restored;
+    return isTest ? withNotice(restored, onlyFiles(obstacle)) : restored;
   });
 }
 
@@ -109,7 +112,7 @@ export function writtenByStart({ volumes }: Restore, start: Task): readonly Rest
 /**
  * If the restore may continue after this failed trial start, returns a note for the user. Undefined if it must fail.
  */
-export function toleratedFailure(restored: RestoredVolume, task: Task, lines: readonly string[]): string | undefined {
+export function toleratedFailure(restored: RestoredVolume, task: Task, lines: readonly string[]): Notice | undefined {
   const { notStarted } = BACKUP_FAILURES;
   if (!isStarting(restored) || backupFailureOf(task) !== notStarted) return undefined;
   const pipe = pipeIn(task.spec);
@@ -118,12 +121,12 @@ export function toleratedFailure(restored: RestoredVolume, task: Task, lines: re
   // If the volume's node is lost, the restore continues: there is no working database to protect, and the scratch
   // server may only have lacked its network.
   return restored.isHomeLost
-    ? `warning: the database did not start on these files before the switch: ${output}`
+    ? warningNotice(`the database did not start on these files before the switch: ${output}`)
     : undefined;
 }
 
-function onlyFiles(reason: string): string {
-  return `note: only the files were verified, because ${reason}`;
+function onlyFiles(reason: string): Notice {
+  return noteNotice(`only the files were verified, because ${reason}`);
 }
 
 /**

@@ -1,10 +1,13 @@
 import {
   isComplete,
   msFromTimestamp,
+  noticesOf,
   Restore_State,
   RestoredVolume_Start,
   RestoreMode,
   timestampFromMs,
+  withOldNotes,
+  type Notice,
   type Restore,
   type RestoredVolume,
   type Task,
@@ -195,20 +198,20 @@ export class Restorer implements Component {
     }
   }
 
-  #endJob({ id }: Restore, restored: RestoredVolume, task: Task, notes: readonly string[]): Promise<void> {
+  #endJob({ id }: Restore, restored: RestoredVolume, task: Task, notices: readonly Notice[]): Promise<void> {
     return this.#change(id, (stored, tx) => {
       removeJob(tx, restored.jobId);
       if (isStarting(restored)) {
         const start = isComplete(task) ? RestoredVolume_Start.PASSED : RestoredVolume_Start.FAILED;
         const ended = {
           ...stored,
-          ...withChange(stored, restored, { jobId: '', start, notes: [...restored.notes, ...notes] }),
+          ...withChange(stored, restored, { jobId: '', start, ...withOldNotes([...noticesOf(restored), ...notices]) }),
         };
         return this.#withResets(tx, ended, task);
       }
       return withChange(stored, restored, {
         jobId: '',
-        notes: [...notes, ...restored.notes, ...bindWarnings(tx, stored, restored, this.deps)],
+        ...withOldNotes([...notices, ...noticesOf(restored), ...bindWarnings(tx, stored, restored, this.deps)]),
       });
     });
   }

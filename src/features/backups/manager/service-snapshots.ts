@@ -2,8 +2,11 @@ import {
   BackupSnapshotSchema,
   create,
   nameOf,
+  noteNotice,
   RestoreMethod,
   RestoreMode,
+  warningNotice,
+  type Notice,
   type RestoredVolume,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal, type SwarmError } from '../../../base/index.js';
@@ -15,7 +18,7 @@ import { shortId, type Snapshot } from '../model/index.js';
 import { interchangeableVolumes } from '../model/member-volumes.js';
 import { otherVolumes } from '../model/service-volumes.js';
 import { placeApart, type Planning } from './restore-places.js';
-import { placeOf } from './restore-records.js';
+import { placeOf, withNotice } from './restore-records.js';
 import { sourceInStack } from './restore-sources.js';
 
 /** The snapshots of one volume. */
@@ -60,7 +63,8 @@ export class ServiceSnapshots {
       if (restored === undefined || restored.snapshot !== undefined) continue;
       this.#put(await this.#withParts(await this.deps.choose(restored, await this.#idFor(restored))));
     }
-    this.plan.notes.push(...new Set([...this.#volumes.values()].flatMap((restored) => this.#warningsFor(restored))));
+    const notices = [...this.#volumes.values()].flatMap((restored) => this.#warningsFor(restored));
+    this.plan.notices.push(...new Map(notices.map((notice) => [notice.text, notice])).values());
     return [...this.#volumes.values()];
   }
 
@@ -136,8 +140,10 @@ export class ServiceSnapshots {
     );
     if (names.length + outside.length === 0) return restored;
     if (request.mode === RestoreMode.COPY) {
-      const warning = `warning: the copy lacks the database's files in ${listOf([...names, ...outside], Infinity)}`;
-      return { ...restored, notes: [...restored.notes, warning] };
+      const warning = warningNotice(
+        `the copy lacks the database's files in ${listOf([...names, ...outside], Infinity)}`,
+      );
+      return withNotice(restored, warning);
     }
     const files = new Map<string, Snapshot | undefined>();
     for (const name of names) files.set(name, await this.#filesAt(snapshot?.together ?? '', name, nodeId));
@@ -178,7 +184,7 @@ export class ServiceSnapshots {
     return added;
   }
 
-  #warningsFor(restored: RestoredVolume): readonly string[] {
+  #warningsFor(restored: RestoredVolume): readonly Notice[] {
     const { volume } = placeOf(restored);
     const { mode } = this.plan.request;
     const server = this.#serverOf(volume);
@@ -191,12 +197,14 @@ export class ServiceSnapshots {
     const service = `service ${nameOf(server.service)}`;
     if (left.length > 0) {
       return [
-        `warning: this restores only a part of ${service}, which keeps the current files of ${listOf(left, Infinity)}: for all, run ${this.#commandFor(all)}`,
+        warningNotice(
+          `this restores only a part of ${service}, which keeps the current files of ${listOf(left, Infinity)}: for all, run ${this.#commandFor(all)}`,
+        ),
       ];
     }
     const snapshots = all.flatMap((name) => this.#volumes.get(name)?.snapshot ?? []);
     const instants = new Set(snapshots.map(({ kind, together, id }) => (kind === 'files' && together) || id));
-    return instants.size > 1 ? [`note: the snapshots for ${service} do not show the same instant`] : [];
+    return instants.size > 1 ? [noteNotice(`the snapshots for ${service} do not show the same instant`)] : [];
   }
 
   /** The other volumes of the service that the volume's last restore has replaced too. */

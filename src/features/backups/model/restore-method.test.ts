@@ -52,8 +52,8 @@ it.each<[string, readonly string[], Partial<SnapshotSelector & RestoreTarget>, s
 });
 
 it('names the rest of the files, the other way back, and passwords that may not work', () => {
-  expect(choose(BOTH)).toMatchObject({ snapshot: { changesId: 'c1' }, alternative: { id: 'd1' }, notes: [] });
-  expect(choose(BOTH, { fingerprint: 'other', method: 'files' }).notes.join()).toContain('--method dump');
+  expect(choose(BOTH)).toMatchObject({ snapshot: { changesId: 'c1' }, alternative: { id: 'd1' }, notices: [] });
+  expect(choose(BOTH, { fingerprint: 'other', method: 'files' }).notices[0]?.text).toContain('--method dump');
   expect(() => choose([OLD], { method: 'files' })).toThrow('holds a dump, and no files');
 });
 

@@ -1,7 +1,15 @@
 // Chooses between the two snapshots of a database's backup: its files, and its dump.
 import { createHash } from 'node:crypto';
 
-import { containerOfSpec, RestoreMethod, type Node, type TaskSpec } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  noteNotice,
+  RestoreMethod,
+  warningNotice,
+  type Node,
+  type Notice,
+  type TaskSpec,
+} from '../../../api/index.js';
 import type { DatabaseServer } from './database-server.js';
 import { chooseSnapshot, type ChosenSnapshot, type Snapshot, type SnapshotSelector } from './snapshots.js';
 
@@ -56,12 +64,12 @@ export function chooseForRestore(
   selector: SnapshotSelector,
   target: RestoreTarget,
   isNamed: boolean,
-): ChosenSnapshot & { readonly notes: string[] } {
+): ChosenSnapshot & { readonly notices: Notice[] } {
   const usual = chooseSnapshot(all, { ...selector, method: undefined });
   const isForced = selector.method !== undefined && (isNamed || usual.alternative !== undefined);
   const hasId = (selector.id ?? 'latest') !== 'latest';
   const chosen = isForced || hasId ? chooseSnapshot(all, selector) : withBestMethod(usual, target);
-  return { ...chosen, notes: methodWarnings(chosen, target) };
+  return { ...chosen, notices: methodWarnings(chosen, target) };
 }
 
 /**
@@ -84,15 +92,19 @@ export function fits(files: Pick<Snapshot, 'fingerprint'>, fingerprint: string):
   return fingerprint !== '' && files.fingerprint === fingerprint;
 }
 
-function methodWarnings({ snapshot, alternative }: ChosenSnapshot, target: RestoreTarget): string[] {
+function methodWarnings({ snapshot, alternative }: ChosenSnapshot, target: RestoreTarget): Notice[] {
   if (snapshot.kind === 'custom' && !target.isDatabase) {
-    return ["note: this snapshot has only what the volume's dump command has printed, and none of its other files"];
+    return [
+      noteNotice("this snapshot has only what the volume's dump command has printed, and none of its other files"),
+    ];
   }
   if (snapshot.kind !== 'files' || snapshot.fingerprint === '' || !target.isDatabase) return [];
   if (fits(snapshot, target.fingerprint)) return [];
   const dump = alternative === undefined ? '' : ', or restore again with --method dump';
   return [
-    `warning: the service's image, user or passwords differ from those of the backup, and these files keep the earlier passwords: deploy the earlier settings${dump}`,
+    warningNotice(
+      `the service's image, user or passwords differ from those of the backup, and these files keep the earlier passwords: deploy the earlier settings${dump}`,
+    ),
   ];
 }
 

@@ -10,6 +10,7 @@ import { withOnlyService } from '../model/named-services.js';
 import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
 import {
   mapValues,
+  parseProject,
   type Mount,
   type Named,
   type Payload,
@@ -291,7 +292,7 @@ export class ComposeCli {
   async writableSources(): Promise<readonly string[]> {
     const { code, out } = await this.#run(['--profile=*', 'config', '--format=json']);
     if (code !== 0) return [];
-    const { services } = JSON.parse(out.replaceAll('$$', '$')) as Project;
+    const { services } = parseProject(out);
     return Object.values(this.#withOneProjectPath(services))
       .flatMap(({ volumes = [] }) => volumes)
       .flatMap(({ type, source, read_only }) => (type === 'bind' && read_only !== true ? (source ?? []) : []));
@@ -304,7 +305,7 @@ export class ComposeCli {
   async relativePaths(project: Project): Promise<ReadonlyMap<string, string>> {
     const { code, out } = await this.#run(['config', '--no-path-resolution', '--format=json']);
     // Early versions of Compose 2 lack `--no-path-resolution`. No path counts as relative then.
-    const written = code === 0 ? withKeys((JSON.parse(out.replaceAll('$$', '$')) as Project).services, swarmName) : {};
+    const written = code === 0 ? withKeys(parseProject(out).services, swarmName) : {};
     return new Map(
       Object.entries(project.services).flatMap(([name, { volumes = [] }]) =>
         volumes.flatMap(({ type, source = '', target }) => {
@@ -631,8 +632,7 @@ export class ComposeCli {
   async #parsed({ code, out, err }: DockerResult): Promise<{ printed: Project; warnings: string[] }> {
     const warnings = [...new Set(err.split('\n').filter(Boolean).map(messageOf))];
     if (code !== 0) throw invalid(failureText((await this.#mask())(warnings.join('; ')), this.invocation));
-    // Compose doubles every `$` in its output, also in keys. That is undone here.
-    return { printed: JSON.parse(out.replaceAll('$$', '$')) as Project, warnings };
+    return { printed: parseProject(out), warnings };
   }
 }
 

@@ -7,7 +7,7 @@ import { askForVariables, type KnownVariables } from '../../variables/client/sto
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
 import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
 import { isWithin } from '../model/mounts.js';
-import type { Named, Project } from '../model/project.js';
+import { parseProject, type Named } from '../model/project.js';
 import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';
 import type { Environment } from './docker-command.js';
@@ -191,7 +191,7 @@ export async function parseEnvFiles(
       `${names}: Compose cannot read ${where}: write NAME=value, close all quotes, and put a $ in single quotes`,
     );
   }
-  const { environment = {} } = (JSON.parse(out.replaceAll('$$', '$')) as Project).services['s'] ?? {};
+  const { environment = {} } = parseProject(out).services['s'] ?? {};
   return {
     variables: Object.entries(environment).flatMap(([name, value]) =>
       value === null ? [] : variableOf(file, name, value),

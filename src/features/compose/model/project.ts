@@ -260,3 +260,8 @@ export function mapValues<T, U>(named: Named<T> | undefined, change: (value: T, 
 export function picked(object: object | null | undefined, keys: readonly string[]): object {
   return Object.fromEntries(Object.entries(object ?? {}).filter(([key]) => keys.includes(key)));
 }
+
+/** Reads the JSON that `docker compose config` prints. Compose doubles every `$` there, also in keys. */
+export function parseProject(printed: string): Project {
+  return JSON.parse(printed.replaceAll('$$', '$')) as Project;
+}

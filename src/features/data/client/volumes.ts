@@ -1,5 +1,6 @@
 import {
   explainOlderLeader,
+  moveWarningOf,
   msFromTimestamp,
   TaskState,
   type AssignDataRequest,
@@ -16,22 +17,19 @@ import type { Connection, Report } from '../../connection.js';
 /** What to tell the user if a move was interrupted, so that it is unknown whether the volume has switched nodes. */
 export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
 
-const OLDER_LEADER = 'warning: the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
+const OLDER_LEADER = 'the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
 
 const explain = explainOlderLeader('keep track of local volumes');
 
 type Fields<T> = Partial<Omit<T, '$typeName' | '$unknown'>>;
 
-/** A step of a move, in the leader's words, and how much it has copied. */
-export type MoveEvent = {
-  readonly kind: 'step';
-  readonly step: string;
-  readonly bytes: bigint;
-  /** 0 if it is unknown. */
-  readonly totalBytes: bigint;
+export type MoveEvent =
+  /** A step, in the leader's words, and how much it has copied. `totalBytes` is 0 if it is unknown. */
+  | { readonly kind: 'step'; readonly step: string; readonly bytes: bigint; readonly totalBytes: bigint }
+  /** It comes before the outage, while Ctrl-C can still avoid that. */
+  | { readonly kind: 'warning'; readonly text: string }
   /** What the move is about to set aside. */
-  readonly losses?: readonly DataLoss[];
-};
+  | { readonly kind: 'losses'; readonly losses: readonly DataLoss[] };
 
 /**
  * Lists the volumes that have data records.
@@ -66,16 +64,22 @@ export async function moveVolumes(
   try {
     for await (const message of data.moveData(request, stream)) {
       if (message.volumes.length > 0) return message;
-      const { step, bytes, totalBytes, canCopyLive, losses } = message;
-      if (isFirst && !canCopyLive) await report({ kind: 'step', step: OLDER_LEADER, bytes: 0n, totalBytes: 0n });
+      if (isFirst && !message.canCopyLive) await report({ kind: 'warning', text: OLDER_LEADER });
       isFirst = false;
-      await report({ kind: 'step', step, bytes, totalBytes, ...(losses.length > 0 && { losses }) });
+      await report(eventOf(message));
     }
     throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
   } catch (error) {
     if (!isSwarmError(error, Code.UNAVAILABLE)) return explain(error);
     throw new SwarmError(Code.ABORTED, `${error.message}; ${UNLESS_SWITCHED}`);
   }
+}
+
+function eventOf(message: MoveDataResponse): MoveEvent {
+  const { step, bytes, totalBytes, losses } = message;
+  if (losses.length > 0) return { kind: 'losses', losses };
+  const text = moveWarningOf(message);
+  return text === undefined ? { kind: 'step', step, bytes, totalBytes } : { kind: 'warning', text };
 }
 
 /** The time from the stop of a move's tasks until the last of them ran again. Undefined while none runs. */

@@ -2,6 +2,7 @@ import {
   create,
   Data,
   MoveDataResponseSchema,
+  oldStepOf,
   timestampFromMs,
   type DataLoss,
   type MoveDataRequest,
@@ -152,7 +153,7 @@ export class DataServer implements Component {
     const { clock, store } = this.#deps;
     using lifetime = new LinkedController(signal);
     const wakeUp = new WakeUp();
-    const unsent = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes'>>();
+    const unsent = new Map<string, Pick<MoveDataResponse, 'bytes' | 'totalBytes' | 'warning'>>();
     const progressState = { step: '', isOver: false };
     const unsentLosses: DataLoss[] = [];
     const reportLosses = (losses: readonly DataLoss[]): void => {
@@ -160,11 +161,15 @@ export class DataServer implements Component {
       if (losses.length > 0) wakeUp.notify();
     };
     const reportProgress: ReportProgress = (step, bytes = 0n, totalBytes = 0n) => {
-      unsent.set(step, { bytes, totalBytes });
+      unsent.set(step, { bytes, totalBytes, warning: '' });
       if (step !== progressState.step) wakeUp.notify();
       progressState.step = step;
     };
-    const moving = this.#move(request, lifetime, { reportProgress, reportLosses });
+    const reportWarning = (warning: string): void => {
+      unsent.set(oldStepOf(warning), { bytes: 0n, totalBytes: 0n, warning });
+      wakeUp.notify();
+    };
+    const moving = this.#move(request, lifetime, { reportProgress, reportWarning, reportLosses });
     const ended = Promise.allSettled([moving]).then(() => {
       progressState.isOver = true;
       wakeUp.notify();

@@ -77,7 +77,10 @@ function groupsAffectedBy(tx: ReadTransaction, targets: VolumePlaces, planned: V
 function objectionWords(tx: ReadTransaction, command: 'move' | 'restore', objection: Objection<Member>): string {
   const yourself = 'yourself with swarmctl stack stop';
   if (objection.kind === 'no majority') {
-    const names = objection.stopped.map(({ name }) => name).join(' and ');
+    const names = objection.stopped
+      .map(({ name }) => name)
+      .sort()
+      .join(' and ');
     const whole = command === 'restore' ? ', name the volumes of all members to set the whole group back' : '';
     return `the ${command} would stop ${names} at once, and take the majority from their group: ${command} one at a time${whole}, or stop them ${yourself}`;
   }

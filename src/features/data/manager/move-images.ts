@@ -57,7 +57,11 @@ interface ImageSource {
  * Gives the target the images of the tasks that move with the volumes. It refuses the move if a task that runs now
  * could not start there. Returns whether the target lacked any of the images.
  */
-export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signal: AbortSignal): Promise<boolean> {
+export async function bringImages(
+  pairs: readonly ImagePair[],
+  deps: Deps & { readonly reportWarning: (text: string) => void },
+  signal: AbortSignal,
+): Promise<boolean> {
   const missed = new Set<string>();
   const seen = new Set<string>();
   let hasLacked = false;
@@ -74,7 +78,7 @@ export async function bringImages(pairs: readonly ImagePair[], deps: Deps, signa
       const wouldStopTask = required.isInUse && failure.isUntried !== true;
       if (wouldStopTask) throw lackOf(required.image, pair.to, failure);
       missed.add(required.image);
-      deps.reportProgress(`warning: ${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
+      deps.reportWarning(`${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
     }
   }
   return hasLacked;

@@ -45,6 +45,7 @@ const JOB_WAIT = { periodMs: 1_000, limitMs: HOUR_MS };
 
 export interface MoveReports {
   readonly reportProgress: ReportProgress;
+  readonly reportWarning: (text: string) => void;
   readonly reportLosses: (losses: readonly DataLoss[]) => void;
 }
 
@@ -133,8 +134,8 @@ export class Move {
       withCompanions(tx, this.#volumes).filter((volume) => isDeclaredAs(tx, volume, 'bound')),
     );
     for (const volume of bound) {
-      this.deps.reportProgress(
-        `warning: volume ${volume} is a directory of the machine, and is not copied: ${to} must have its files`,
+      this.deps.reportWarning(
+        `volume ${volume} is a directory of the machine, and is not copied: ${to} must have its files`,
       );
     }
   }
@@ -142,9 +143,7 @@ export class Move {
   #warnOfDeletion(replaced: readonly string[], to: string): void {
     const node = this.deps.store.view((tx) => tx.get('node', this.request.nodeId));
     if (replaced.length === 0 || (node !== undefined && hasAbility(node, SINCE_0_14))) return;
-    this.deps.reportProgress(
-      `warning: ${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`,
-    );
+    this.deps.reportWarning(`${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`);
   }
 
   /** Finds out what the target holds in the volumes that the move replaces, and warns if that is more than others do. */

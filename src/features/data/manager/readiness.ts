@@ -26,7 +26,7 @@ export interface CopyPair {
 export async function checkReadiness(
   found: readonly CopyPair[],
   { ignoreRoom }: Pick<MoveDataRequest, 'ignoreRoom'>,
-  deps: DataDeps & { readonly reportProgress: ReportProgress },
+  deps: DataDeps & { readonly reportProgress: ReportProgress; readonly reportWarning: (text: string) => void },
   signal: AbortSignal,
 ): Promise<readonly CopyPair[]> {
   const pairs: CopyPair[] = [];
@@ -37,7 +37,7 @@ export async function checkReadiness(
     pairs.push({ from, to, source, target });
     checkCopying({ from, to, source, target });
   }
-  for (const warning of new Set(pairs.flatMap(warningsAbout))) deps.reportProgress(`warning: ${warning}`);
+  for (const warning of new Set(pairs.flatMap(warningsAbout))) deps.reportWarning(warning);
   const last = pairs.at(-1);
   if (last === undefined) return pairs;
   if (!ignoreRoom) checkFreeSpace(pairs, last);

@@ -33,7 +33,11 @@ export function fellowVolumes(tx: ReadTransaction, volume: string): readonly str
  * they never elect such a member. A group with a fixed primary does the opposite: its replicas copy the empty primary.
  */
 export function isKnownToRefill(tx: ReadTransaction, volume: string): boolean {
-  return dataRecord(tx, volume)?.database === 'etcd' || servicesOf(tx, [volume]).some(startsPatroni);
+  return runsRefillingProgram(servicesOf(tx, [volume]), dataRecord(tx, volume)?.database);
+}
+
+function runsRefillingProgram(services: readonly Service[], database: string | undefined): boolean {
+  return database === 'etcd' || services.some(startsPatroni);
 }
 
 /**
@@ -84,12 +88,12 @@ export function lossesOfNewGroups(
   const losses = created.flatMap((service) => {
     const container = containerOfSpec(service.spec?.task);
     if (container === undefined || memberOf(service) === undefined) return [];
-    if (startsPatroni(service) || fellowMembers(service, existing).length > 0) return [];
+    if (fellowMembers(service, existing).length > 0) return [];
     const group = [service, ...fellowMembers(service, created)];
     return writtenMounts(container).flatMap(({ target, database }) => {
       const volumes = group.flatMap((member) => volumesAt(member, target));
       const empty = volumes.find((volume) => holderOf(volume) === undefined);
-      if (empty === undefined || database?.name === 'etcd') return [];
+      if (empty === undefined || runsRefillingProgram([service], database?.name)) return [];
       return volumesAt(service, target).flatMap((volume) => {
         const hostname = holderOf(volume);
         return hostname === undefined ? [] : lossOfFellow(volume, hostname, empty);

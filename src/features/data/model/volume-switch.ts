@@ -17,6 +17,8 @@ const STATES = {
 export interface VolumeSwitch {
   /** One sentence for the user. */
   readonly text: string;
+  /** The volume that the service mounts before the change. */
+  readonly oldVolume: string;
   /** The volume that the service mounts after the change. */
   readonly volume: string;
   /** Whether the node of that volume was removed, so that no task could start. */
@@ -40,7 +42,7 @@ export function volumeSwitches(current: Service, spec: Service['spec'], swarm: S
     if (old === undefined || old.volume === volume) return [];
     const state = stateOf(volume, current.id, swarm);
     const text = `${nameOf(current)} changes from volume ${old.volume} to ${volume}, ${STATES[state]}`;
-    return { text, volume, isLost: state === 'removed' };
+    return { text, oldVolume: old.volume, volume, isLost: state === 'removed' };
   });
 }
 

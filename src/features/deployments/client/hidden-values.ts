@@ -56,9 +56,10 @@ export class HiddenValues {
   async tasks(connection: Connection, services: readonly Service[], tasks: readonly Task[]): Promise<readonly Task[]> {
     if (connection.showsValues || !tasks.some(({ status }) => status?.err)) return tasks;
     const mask = await this.#maskOf(connection, services);
+    const names = services.map(nameOf);
     return tasks.map((task) => {
       if (!task.status?.err) return task;
-      const ownMask = valueMask(task, task.spec === undefined ? [] : [task.spec], { names: services.map(nameOf) });
+      const ownMask = valueMask(task, task.spec === undefined ? [] : [task.spec], { names });
       return { ...task, status: { ...task.status, err: ownMask(mask(task.status.err)) } };
     });
   }

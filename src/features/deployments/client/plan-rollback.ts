@@ -1,6 +1,7 @@
 import {
   create,
   OutdatedPlanSchema,
+  risksOf,
   type Acceptance,
   type DataLoss,
   type DeploymentOrder,
@@ -77,7 +78,7 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   const read = { stack, target, changes: rollbackChanges(target, stack.services) };
   if (plan === undefined) return planForOlderLeader(access, request, read);
   const { basis, obstacle, losses } = plan;
-  const risks = [...new Set([...plan.risks, ...plan.volumeSwitches])];
+  const risks = [...new Set(risksOf(plan))];
   const send: PlannedRollback['send'] = async (order, agreedBasis) =>
     (await deployments.rollbackStack({ ...request, order, basis: agreedBasis }, call)).outcome;
   return { ...read, basis, risks, losses, obstacle, send };

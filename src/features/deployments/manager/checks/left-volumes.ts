@@ -13,6 +13,7 @@ import {
   plainMounts,
   slotOfVolume,
   volumesOfPattern,
+  volumeSwitches,
   VolumeUsers,
   type LossAdvice,
 } from '../../../data/model/index.js';
@@ -120,8 +121,10 @@ function lossesOf(change: Change, { old, next }: Succession, volume: string): re
   }
   const pattern = plainMounts(old).find((mount) => slotOfVolume(mount.volume, volume) !== undefined)?.volume;
   const advice = adviceFor(change, service, pattern ?? volume);
+  const switches = old.id === next.id ? volumeSwitches(old, next.spec, facts) : [];
+  const outcome = switches.find(({ oldVolume }) => oldVolume === pattern)?.text ?? `${service} continues without it`;
   return [...(isWritten ? nodeIds : [])]
-    .flatMap((nodeId) => leftCopy(change, { volume, nodeId }, `${service} continues without it`, advice) ?? [])
+    .flatMap((nodeId) => leftCopy(change, { volume, nodeId }, outcome, advice) ?? [])
     .map((loss) => ({ service, text: loss.text, loss }));
 }
 
