@@ -266,6 +266,14 @@ it('plans different nodes for stopped members that share the node to drain', asy
   expect(nodes()).toEqual(['w2', 'w3']);
 });
 
+it('warns of an assignment that would stop a member which its group needs', async () => {
+  await run(...members('db:1'), DEPLOY, 'nodes w4', 'stack stop shop shop_db3');
+  expect(await answer('data assign v3 --node w4')).not.toContain('would stop');
+  expect(await answer('data assign v1 --node w4')).toContain(
+    'would stop shop_db1, and its group lacks member shop_db3',
+  );
+});
+
 it('shrinks a group of replicas by scaling', async () => {
   const scaled = (image: string, count: number) => replicas(image).replace('replicas=3', `replicas=${count}`);
   await run('nodes w4 w5', scaled('db:1', 5), DEPLOY);

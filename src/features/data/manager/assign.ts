@@ -38,6 +38,7 @@ import { otherMembersOn } from '../model/member-nodes.js';
 import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
+import { neededMemberWarnings } from './member-moves.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
@@ -63,6 +64,7 @@ export async function assign(
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
     consequences.push(...obstacles.map((obstacle) => `Tasks will wait, because ${obstacle}.`));
     consequences.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)));
+    consequences.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)));
     const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     return { consequences, losses: deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)) };
   }

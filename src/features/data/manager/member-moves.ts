@@ -1,4 +1,4 @@
-// Describes a move or a restore of volumes to the rule for replicated groups (`specs/member-rule.ts`), as a whole.
+// Describes a move, a restore or an assignment of volumes to the rule for replicated groups (`specs/member-rule.ts`), as a whole.
 import { nodeName } from '../../../api/index.js';
 import { compareTexts, refusal } from '../../../base/index.js';
 import { membersOfGroups } from '../../../specs/groups.js';
@@ -8,6 +8,8 @@ import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { dataRecord, isPerSlot, moveTarget, volumeInSlot, volumePatterns } from '../model/index.js';
 import { servicesTiedTo } from './users.js';
+
+const VERBS = { move: 'move', restore: 'restore', assignment: 'assign' } as const;
 
 /** The id of a node, by the name of a volume. */
 export type VolumePlaces = ReadonlyMap<string, string>;
@@ -30,6 +32,19 @@ export function checkMembers(
     const objection = objectionTo(group, group.members);
     if (objection !== undefined) throw refusal(objectionWords(tx, 'move', objection));
   }
+}
+
+/** Warns if an assignment would stop a member that its group needs. It is the last resort, so it is not refused. */
+export function neededMemberWarnings(
+  tx: ReadTransaction,
+  volumes: readonly string[],
+  nodeId: string,
+): readonly string[] {
+  const targets = new Map(volumes.map((volume) => [volume, nodeId]));
+  return groupsAffectedBy(tx, targets, new Map()).flatMap(({ members, stops }) => {
+    const objection = objectionTo({ stops: stops.filter((member) => member.nodeId !== nodeId) }, members);
+    return objection === undefined ? [] : `warning: ${objectionWords(tx, 'assignment', objection)}`;
+  });
 }
 
 /**
@@ -74,7 +89,7 @@ function groupsAffectedBy(tx: ReadTransaction, targets: VolumePlaces, planned: V
   });
 }
 
-function objectionWords(tx: ReadTransaction, command: 'move' | 'restore', objection: Objection<Member>): string {
+function objectionWords(tx: ReadTransaction, command: keyof typeof VERBS, objection: Objection<Member>): string {
   const yourself = 'yourself with swarmctl stack stop';
   if (objection.kind === 'no majority') {
     const names = objection.stopped
@@ -82,7 +97,7 @@ function objectionWords(tx: ReadTransaction, command: 'move' | 'restore', object
       .sort()
       .join(' and ');
     const whole = command === 'restore' ? ', name the volumes of all members to set the whole group back' : '';
-    return `the ${command} would stop ${names} at once, and take the majority from their group: ${command} one at a time${whole}, or stop them ${yourself}`;
+    return `the ${command} would stop ${names} at once, and take the majority from their group: ${VERBS[command]} one at a time${whole}, or stop them ${yourself}`;
   }
   const { member, other } = objection;
   if (objection.kind === 'missing member')
@@ -90,7 +105,7 @@ function objectionWords(tx: ReadTransaction, command: 'move' | 'restore', object
   const node = tx.get('node', objection.nodeId);
   return (
     `the ${command} would leave ${member.name} and ${other.name} on ${node && nodeName(node)}, and each member of ` +
-    `${memberOf(member.service)} needs a node of its own: ${command} each member to another node, and add one if none is free`
+    `${memberOf(member.service)} needs a node of its own: ${VERBS[command]} each member to another node, and add one if none is free`
   );
 }
 
