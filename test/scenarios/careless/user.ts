@@ -12,6 +12,8 @@ import { keysIn } from './tables.js';
 /** How long the user waits for the deployment that corrects all. */
 const CORRECTION_WAIT_LIMIT = '4m';
 
+const MOVE_END_MS = 10_000;
+
 /** Remedies that the user follows in a row, if each is refused with another. */
 const REMEDIES_MAX = 2;
 
@@ -213,7 +215,14 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
     const removal = (one: ShownService): string =>
       stackOf(one) ? `stack rm ${stackOf(one)}` : `service rm ${one.Spec.Name}`;
     for (const line of new Set(strays.map(removal))) await this.run(line);
-    await this.succeed(`${await this.deployment(this.project)} --prune --take-over --timeout ${CORRECTION_WAIT_LIMIT}`);
+    const line = `${await this.deployment(this.project)} --prune --take-over --timeout ${CORRECTION_WAIT_LIMIT}`;
+    const { code, text } = await this.run(line);
+    // An interrupted move takes a moment to end. Until then, a deployment refuses to stop tasks for its volume.
+    assert(code === 0 || /is being moved[^]*nothing was changed/.test(text), `swarmctl ${line}: ${text}`);
+    if (code !== 0) {
+      await this.stage.pass(MOVE_END_MS);
+      await this.succeed(line);
+    }
     this.#mustRedeploy = false;
     this.#hasRemovedProduction = false;
   }

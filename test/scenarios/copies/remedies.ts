@@ -107,7 +107,9 @@ function nodeFor(user: CopiesUser): string {
 /** Returns whether the command has succeeded. */
 async function paste(user: CopiesUser, { line, mayFail, loss }: Offer): Promise<boolean> {
   const { judge } = user.stage;
-  const { code, text } = await user.run(line);
+  const first = await user.run(line);
+  // At a terminal the command asks. With the `--yes` that this user adds, the answer is a flag.
+  const { code, text } = first.text.includes('add --allow-empty') ? await user.run(`${line} --allow-empty`) : first;
   // A restore also waits for the other replicas, which may need remedies of their own.
   if (code !== 0 && !mayFail && !text.includes('gave up waiting'))
     judge.breaks('remedy', `"${line}" is printed, but fails: ${text}`);

@@ -278,6 +278,20 @@ describe('a takeover', () => {
 });
 
 describe('a stack that is removed and deployed again', () => {
+  it('does not call an outdated copy that it waits for the current files', async () => {
+    const { swarm, line, deploy, run, create } = await start();
+    create('w2', 'shop_kv');
+    await deploy(kvFile());
+    await run('data move shop_kv --to w3');
+    await run('stack rm shop');
+    await run('data forget shop_kv');
+    await run('node rm w3 --force');
+    await swarm.run(line(kvFile(), 'shop', '--yes --timeout 5s'));
+    const removal = swarm.begin('stack rm shop --volumes --yes');
+    await removal.end();
+    expect(removal.losses).toMatchObject([{ text: expect.stringContaining('has outdated files'), isUncertain: true }]);
+  });
+
   it('has no way back to a revision whose network is gone', async () => {
     const { swarm, deploy, run } = await start();
     const wayBack = () => swarm.cluster.view((tx) => deploymentsOf(tx, 'shop').at(-1)?.wayBack);

@@ -88,7 +88,7 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
     departure,
     isSeen: copy.instance !== undefined,
     isOutdated,
-    mayEqualOther: departure === undefined && mayEqualOther(family),
+    mayEqualOther: departure === undefined && (isOutdated || mayEqualOther(family)),
     isUndoTarget: former !== undefined && undoPlace !== undefined && isAt(former, undoPlace),
     stack: labels[OLD_COPY_STACK_LABEL] || record?.stack || labels[NAMESPACE_LABEL] || '',
     sizeBytes: instance?.details?.sizeBytes,
@@ -106,6 +106,8 @@ function mayEqualOther({ tx, record, all }: Family): boolean {
 function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'content'> {
   const { kind, departure, instance, former, isOutdated } = copy;
   const unknown = (content: string) => ({ standing: CopyStanding.UNKNOWN, content });
+  // Its stamp knows of a move that the record does not.
+  if (departure === undefined && isOutdated) return { standing: CopyStanding.CURRENT, content: 'outdated files' };
   if (departure === undefined) return { standing: CopyStanding.CURRENT, content: 'the current files' };
   if (kind === DataCopy_Kind.DIRECTORY && departure.cause === CopyCause.MOVE)
     return unknown(`the files from before they moved into volume ${family.volume}`);
