@@ -110,6 +110,18 @@ describe('a replicated service', () => {
     ]);
   });
 
+  test('does not show a failure after which the replica has run, or whose node is lost', () => {
+    const failed = task(1, TaskState.FAILED, { desired: TaskState.SHUTDOWN, err: 'exit 255' });
+    const moved = task(1, TaskState.SHUTDOWN, { desired: TaskState.SHUTDOWN });
+    const next = { ...task(1, TaskState.PREPARING), nodeId: 'n2' };
+    const reasonsWith = (tasks: readonly Task[], ...nodes: Node[]) =>
+      judge([...tasks, next], service(), [node('n2'), ...nodes]).reasons;
+    expect(reasonsWith([failed], node('n1'))).toEqual(['1 task failed: exit 255']);
+    expect(reasonsWith([failed, moved], node('n1'))).toEqual([]);
+    expect(reasonsWith([failed], node('n1', { state: NodeStatus_State.DOWN }))).toEqual([]);
+    expect(reasonsWith([failed])).toEqual([]);
+  });
+
   test('waits for tasks of the old spec to be replaced and to stop', () => {
     const old = [task(1, TaskState.RUNNING, { version: 3n }), task(2, TaskState.RUNNING, { version: 3n })];
     expect(judge(old)).toMatchObject({ state: 'working', headline: '0/2 running: 2 to be replaced' });

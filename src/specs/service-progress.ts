@@ -58,7 +58,7 @@ interface Slot {
   readonly current: readonly Task[];
   /** The last task that ended by itself. */
   readonly ended: Task | undefined;
-  /** The last task of the current spec that failed. */
+  /** The last task of the current spec that failed, if that may be why none runs. */
   readonly failed: Task | undefined;
 }
 
@@ -151,7 +151,7 @@ function isDone(task: Task | undefined, service: Service, wantedNodes: ReadonlyS
   return !isRunnable(task) || staysComplete(service, task);
 }
 
-function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
+function slotsOf({ service, tasks, nodes }: ServiceView, dirty: (task: Task) => boolean): readonly Slot[] {
   return replicasOf(service, tasks).map(({ tasks: inSlot, live }) => {
     // The same spec may have run before. Those tasks do not count once another spec has run in the slot.
     const at = inSlot.findIndex((task) => dirty(task) || task.wasHalted === true);
@@ -160,9 +160,23 @@ function slotsOf({ service, tasks }: ServiceView, dirty: (task: Task) => boolean
     return {
       current: live.filter((task) => !dirty(task)),
       ended: isTaken ? undefined : latest.find(hasEndedItself),
-      failed: latest.find(hasFailed),
+      failed: lastFailure(latest, nodes),
     };
   });
+}
+
+/**
+ * The failure that explains why a replica does not run. One from before its last move or stop explains nothing, and
+ * neither does one on a node that is lost.
+ */
+function lastFailure(newestFirst: readonly Task[], nodes: readonly Node[]): Task | undefined {
+  const wasStopped = (task: Task): boolean =>
+    !isRunnable(task) && taskState(task) >= TaskState.RUNNING && !hasFailed(task) && !isComplete(task);
+  const last = newestFirst.find((task) => hasFailed(task) || wasStopped(task));
+  if (last === undefined || !hasFailed(last)) return undefined;
+  const node = nodes.find(({ id }) => id === last.nodeId);
+  const isLost = last.nodeId !== '' && (node === undefined || isDown(node));
+  return isLost && newestFirst.some(isLive) ? undefined : last;
 }
 
 function headlineOf(

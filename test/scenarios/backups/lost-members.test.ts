@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
 
-import type { Finding } from '../../../src/api/index.js';
+import { serviceNameOf, type Finding } from '../../../src/api/index.js';
 import { dataRecord } from '../../../src/features/data/model/index.js';
 import type { SimMachine } from '../../../src/sim/machine.js';
 import { MEMBER_OF_LABEL } from '../../../src/specs/labels.js';
+import { by } from '../../../src/store/index.js';
 import { filesOf, RestoreSwarm } from './restore-swarm.js';
 
 const SLOTS = [1, 2, 3];
@@ -46,9 +47,10 @@ class Groups {
     await this.swarm.cluster.step(45_000);
   }
 
-  async addManager(): Promise<void> {
-    this.swarm.cluster.addPeerManager();
+  async addManager(): Promise<string> {
+    const { name } = this.swarm.cluster.addPeerManager();
     await this.swarm.cluster.step(10_000);
+    return name;
   }
 
   /** The doctor's findings other than notes, each as the text that a user reads. */
@@ -205,8 +207,29 @@ it('names the other member before an assignment to its node', async () => {
   const warning = `warning: m2 has ${other}, another member of db`;
   const declined = await groups.swarm.run(`data assign ${lost} --node m2`, 'n');
   expect([declined.code, declined.err]).toEqual([1, expect.stringContaining(warning)]);
-  await groups.addManager();
-  const free = [...groups.swarm.cluster.machines.keys()].at(-1);
+  const free = await groups.addManager();
   expect((await groups.swarm.run(`data assign ${lost} --node ${free}`, 'n')).err).not.toContain('another member');
   expect((await groups.swarm.succeed(`data assign ${lost} --node m2 --yes`)).err).toContain(warning);
+});
+
+it('shows no earlier failure while a member starts after a move or a restore', async () => {
+  const groups = await Groups.start();
+  const { swarm } = groups;
+  const [moved, lost] = [groups.volumeOn('m2'), groups.volumeOn('m3')];
+  for (const task of swarm.cluster.view((tx) => tx.find('task', by.all()))) {
+    if ([moved, lost].includes(serviceNameOf(task))) swarm.cluster.machineOf(task.nodeId)?.executor.crash(task.id, 255);
+  }
+  const free = await groups.addManager();
+  swarm.service = { startMs: 25_000 };
+  const move = await groups.paste([`data move ${moved} --to ${free}`]);
+  await groups.lose('m3');
+  const restore = await groups.paste(REPLACEMENT.slice(2));
+  const shown = [move, restore].map((progress) => [
+    progress.includes('1 starting'),
+    /task failed.*/.exec(progress)?.[0],
+  ]);
+  expect(shown).toEqual([
+    [true, undefined],
+    [true, undefined],
+  ]);
 });

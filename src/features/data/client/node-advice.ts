@@ -76,7 +76,7 @@ export function removalAdvice(volumes: NodeVolumes, members: MemberAdvice | unde
   });
   const all = [...unrecordedLines(volumes), ...lines];
   if (members !== undefined)
-    return withMembers(all, members, `${name} has taken ${listOf(members.volumes, Infinity)} out of the swarm`);
+    return withMembers(all, members, `${name} has left the swarm with ${listOf(members.volumes, Infinity)}`);
   const assign = commandLine(argv`swarmctl data assign ${recorded.map((one) => one.name)} --node NODE`);
   const remedy = `if that machine still has the files, let it join again, and run ${assign}`;
   return { lines: [...all, ...(recorded.length > 0 ? [remedy] : [])], remedies: [] };

@@ -6,6 +6,7 @@ export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './rep
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';
 export { isNodeLost } from '../model/index.js';
+export { additionRemedy } from './member-remedy.js';
 export { remedyForNode, removalRemedy } from './node-remedy.js';
 export { dataCauseId, dataRemedy } from './troubles.js';
 export { DataServer } from './data-server.js';

@@ -84,7 +84,11 @@ export function departureRemedy(tx: ReadTransaction, node: Node, members: readon
 }
 
 /** Says to add nodes if too few are free for these members, which all need a new one. */
-export function additionRemedy(tx: ReadTransaction, members: readonly MemberPlace[], lead = ''): Remedy | undefined {
+export function additionRemedy(
+  tx: ReadTransaction,
+  members: readonly Pick<MemberPlace, 'service' | 'nodeId'>[],
+  lead = '',
+): Remedy | undefined {
   const groups = [...Map.groupBy(members, ({ service }) => memberKeyOf(service)).values()];
   const short = groups.flatMap((group) =>
     group.flatMap(({ service, nodeId }) => {
@@ -108,7 +112,7 @@ function wasManager(tx: ReadTransaction, nodeId: string): boolean {
   const node = tx.get('node', nodeId);
   if (node?.spec?.desiredRole === NodeRole.MANAGER) return true;
   const managers = tx.find('node', by.all()).filter(({ spec }) => spec?.desiredRole === NodeRole.MANAGER);
-  return (node === undefined || isDown(node)) && managers.length % 2 === 0;
+  return (node === undefined || isDown(node)) && managers.length >= 2 && managers.length % 2 === 0;
 }
 
 /** What a restore does with lost volumes, such as `let the other members refill shop_db3`. */

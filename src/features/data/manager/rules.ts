@@ -37,6 +37,7 @@ import {
   volumeUsers,
   withUses,
 } from '../model/index.js';
+import { membersTiedTo } from '../model/member-nodes.js';
 import type { DataDeps } from './deps.js';
 import { checkMembers, type VolumePlaces } from './member-moves.js';
 import { nodesWithLeftovers } from './records.js';
@@ -327,9 +328,12 @@ function checkSource(tx: ReadTransaction, record: DataRecord, to: string): void 
   const node = tx.get('node', record.nodeId);
   const trouble = nodeTrouble(node);
   if (trouble !== 'down' && trouble !== 'removed') return;
+  const remedy =
+    membersTiedTo(tx, [record.volume]).length > 0
+      ? 'To replace its member, see swarmctl cluster doctor'
+      : `To continue with what ${to} has: ${commandLine(argv`swarmctl data assign ${record.volume} --node ${to}`)}`;
   throw refusal(
-    `volume ${record.volume} is on ${homeName(record, node)}, which is ${trouble}, so it cannot be copied. ` +
-      `To continue with what ${to} has: ${commandLine(argv`swarmctl data assign ${record.volume} --node ${to}`)}`,
+    `volume ${record.volume} is on ${homeName(record, node)}, which is ${trouble}, so it cannot be copied. ${remedy}`,
   );
 }
 

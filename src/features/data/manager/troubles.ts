@@ -26,7 +26,7 @@ import {
 } from '../model/index.js';
 import { departedMs } from '../model/found-copies.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
-import { memberPlaces, membersMounting, type MemberPlace } from '../model/member-nodes.js';
+import { memberPlaces, membersTiedTo } from '../model/member-nodes.js';
 import { additionRemedy, replacementRemedy } from './member-remedy.js';
 import { hasRejoined, remedyForNode, removalRemedy } from './node-remedy.js';
 import { withCompanions } from './rules.js';
@@ -226,7 +226,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   const trouble = nodeTrouble(node);
   const home = homeName(record, node);
   if (node !== undefined && (trouble === 'drained' || trouble === 'paused')) {
-    if (membersTiedTo(tx, record).length > 0) return remedyForNode(tx, node.id, backupOf);
+    if (membersTiedTo(tx, [record.volume]).length > 0) return remedyForNode(tx, node.id, backupOf);
     return remedy(
       argv`swarmctl node activate ${home}`,
       'or move the data elsewhere:',
@@ -258,13 +258,8 @@ function hasOtherCopies(tx: ReadTransaction, volume: string): boolean {
 
 /** For a lost volume. Undefined unless a member of a replicated group needs it. */
 function memberRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Remedy | undefined {
-  const members = membersTiedTo(tx, record);
+  const members = membersTiedTo(tx, [record.volume]);
   return members.length === 0 ? undefined : replacementRemedy(tx, members, backupOf);
-}
-
-/** The members that mount the volume, or that share their node with a service that does. */
-function membersTiedTo(tx: ReadTransaction, { volume }: DataRecord): readonly MemberPlace[] {
-  return membersMounting(tx, withCompanions(tx, [volume]));
 }
 
 /** The command that assigns the volume to a node, together with those that are mounted with it. */

@@ -1,6 +1,7 @@
 // The nodes of a replicated group's members. A member keeps the node of its volumes while it does not run.
 import { isOnNode, isRunnable, nameOf, type Node, type Service } from '../../../api/index.js';
 import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { membersOfGroups } from '../../../specs/groups.js';
 import { fellowMembers, memberCount, memberOf } from '../../../specs/members.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -13,7 +14,7 @@ export interface MemberPlace {
   /** The name of its service, with the slot if the service has several replicas. */
   readonly name: string;
   readonly service: Service;
-  /** Those of its volumes that have a data record. */
+  /** The recorded volumes that tie it to a node: its own, and those of the services that run on one node with it. */
   readonly volumes: readonly string[];
   /** The node of its volumes, or else that of its last task. Empty if it has never had one. */
   readonly nodeId: string;
@@ -27,9 +28,10 @@ export function memberPlaces(tx: ReadTransaction, service: Service): readonly Me
   return places.length > 1 ? places : [];
 }
 
-/** The members that mount one of the volumes. */
-export function membersMounting(tx: ReadTransaction, volumes: readonly string[]): readonly MemberPlace[] {
-  return servicesOf(tx, volumes).flatMap((service) =>
+/** The members that one of the volumes ties to its node. */
+export function membersTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly MemberPlace[] {
+  const users = servicesOf(tx, volumes);
+  return [...new Set([...users, ...membersOfGroups(tx, users)])].flatMap((service) =>
     memberPlaces(tx, service).filter(
       (member) => member.service.id === service.id && member.volumes.some((volume) => volumes.includes(volume)),
     ),
@@ -42,7 +44,7 @@ export function otherMembersOn(
   nodeId: string,
   volumes: readonly string[],
 ): readonly MemberPlace[] {
-  const coming = membersMounting(tx, volumes).filter((member) => member.nodeId !== nodeId);
+  const coming = membersTiedTo(tx, volumes).filter((member) => member.nodeId !== nodeId);
   const there = coming.flatMap(({ service }) => memberPlaces(tx, service)).filter((one) => one.nodeId === nodeId);
   return [...new Map(there.map((member) => [member.name, member])).values()];
 }
@@ -63,8 +65,9 @@ function placesIn(tx: ReadTransaction, service: Service): readonly MemberPlace[]
   // A service that is stopped or scaled to 0 keeps its volumes.
   const firstSlots = Array.from({ length: Math.max(1, memberCount(service)) }, (_, at) => BigInt(at + 1));
   const slots = usedSlots.size > 0 ? [...usedSlots] : firstSlots;
+  const patterns = new Set([service, ...membersOfGroups(tx, [service])].flatMap(volumePatterns));
   return slots.map((slot) => {
-    const records = volumePatterns(service).flatMap(
+    const records = [...patterns].flatMap(
       (pattern) => dataRecord(tx, isPerSlot(pattern) ? volumeInSlot(pattern, slot) : pattern) ?? [],
     );
     const placed = tasks.filter((task) => task.slot === slot && isOnNode(task));

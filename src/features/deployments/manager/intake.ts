@@ -17,14 +17,18 @@ import { isStopped, resumed } from '../../../specs/stops.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
 import { putSources } from '../../variables/model/records.js';
 import type { StackAutomation } from './deps.js';
+import { oldRecordOf } from './history/old-record.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
 import { RollbackRefused } from './history/stack-rollback.js';
 import { finishWriting, recordCurrentRevision, startWriting } from './history/whole-deployments.js';
 import {
   deploymentsOf,
+  isFinished,
   isInTheWay,
   putDeployment,
+  removeDeployment,
+  revisionsOf,
   servicesIn,
   servicesOfStack,
   type StackRevision,
@@ -93,6 +97,7 @@ export class Intake {
     signal: AbortSignal,
   ): Promise<IntakeResult> {
     const itemsIn = (tx: ReadTransaction) => itemsToWrite(tx, request.stack, request.declared);
+    await this.#forgetRemovedStack(request, signal);
     try {
       return await this.#accept(request, DEPLOY, signal, (tx, begun) =>
         this.#finish(tx, writeItems(tx, begun, itemsIn(tx), this.deps)),
@@ -102,6 +107,33 @@ export class Intake {
       const laterItems = this.deps.store.view(itemsIn);
       return await this.#acceptInParts(request, DEPLOY, signal, { writeFirst: (_tx, begun) => begun, laterItems });
     }
+  }
+
+  /**
+   * Removes the history of a stack that has no services left. The leader does that only after a quiet time, so a
+   * deployment that follows `stack rm` at once would inherit it. Together, the revisions may not fit one transaction.
+   */
+  async #forgetRemovedStack(request: IntakeRequest, signal: AbortSignal): Promise<void> {
+    const { store } = this.deps;
+    const { stack } = request;
+    const isRemoved = (tx: ReadTransaction): boolean =>
+      servicesOfStack(tx, stack).length === 0 && deploymentsOf(tx, stack).every(isFinished);
+    const revisions = store.view((tx) =>
+      isRemoved(tx) && this.knownAnswer(tx, request) === undefined ? revisionsOf(tx, stack) : [],
+    );
+    if (revisions.length === 0) return;
+    const removing = store.batch((batch) => {
+      if (!batch.update(isRemoved)) return;
+      for (const deployment of batch.update((tx) => deploymentsOf(tx, stack)))
+        batch.update((tx) => removeDeployment(tx, deployment));
+      const resources = batch.update((tx) => [
+        oldRecordOf(tx, stack),
+        ...revisionsOf(tx, stack).map(({ resource }) => resource),
+      ]);
+      for (const resource of resources)
+        if (resource !== undefined) batch.update((tx) => tx.remove('resource', resource.id));
+    });
+    await orAborted(removing, signal);
   }
 
   async rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<IntakeResult> {

@@ -25,7 +25,7 @@ export function lostNodeRemedy(tx: ReadTransaction, { nodeId, spec }: Task): Rem
 
 /** The id of the finding about a node, if these replicas are missing only because they wait for nodes. */
 export function lostNodeCauseId(
-  { tx, service, tasks }: ServiceFacts,
+  { tx, service, tasks }: Pick<ServiceFacts, 'tx' | 'service' | 'tasks'>,
   idle: readonly (Replica | undefined)[],
 ): string | undefined {
   const waiting = replicasWithoutNode(service, tasks, () => tx.find('node', by.all()));

@@ -1,9 +1,21 @@
-import { createdMs, nameOf, nodeName, type Finding } from '../../../api/index.js';
-import { argv, listOf, remedy } from '../../../base/index.js';
+import {
+  nameOf,
+  nodeArgument,
+  nodeName,
+  statusMs,
+  UpdateStatus_UpdateState,
+  type Finding,
+  type Service,
+} from '../../../api/index.js';
+import { argv, commandLine, compareTexts, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { membersWith, objectsIn } from '../../../specs/member-health.js';
-import { memberKeyOf, memberOf } from '../../../specs/members.js';
+import { memberInTheWay } from '../../../specs/member-waits.js';
+import { fellowMembers, memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { additionRemedy } from '../../data/manager/index.js';
 import { dataOfTask } from '../../data/model/index.js';
+import { freeNodes } from '../../data/model/member-nodes.js';
+import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 
 /** Finds members of a replicated group that share a node: their volumes are there, or the label came after their start. */
 export function memberFindings(tx: ReadTransaction): readonly Finding[] {
@@ -13,10 +25,12 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
     const running = membersWith(service, objectsIn(tx)).flatMap((member) => ('task' in member ? member : []));
     const byNode = Map.groupBy(running, ({ task }) => task.nodeId);
     const onSameNode = [...byNode.values()].find(({ length }) => length > 1) ?? [];
-    const last = onSameNode.toSorted((a, b) => createdMs(a.task) - createdMs(b.task)).at(-1);
+    const last = onSameNode.toSorted((a, b) => statusMs(a.task) - statusMs(b.task)).at(-1);
     const node = last && tx.get('node', last.task.nodeId);
     if (last === undefined || node === undefined) return [];
     const [record] = dataOfTask(tx, last.task);
+    const [free] = freeNodes(tx, last.service);
+    const target = free === undefined ? 'NODE' : nodeArgument(free, tx.find('node', by.all()));
     return [
       {
         id: `members:${key}`,
@@ -26,13 +40,31 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
         what: `${listOf(onSameNode.map(({ name }) => name).sort())} are members of ${memberOf(service)}, and share ${nodeName(node)}`,
         why: 'the loss of that node would stop them together',
         ...remedy(
+          additionRemedy(tx, [last]),
           record === undefined
             ? argv`swarmctl service restart ${nameOf(last.service)}`
-            : argv`swarmctl data move ${record.volume} --to NODE`,
+            : argv`swarmctl data move ${record.volume} --to ${target}`,
         ),
-        sinceMs: createdMs(last.task),
+        // A task may have waited long before it started.
+        sinceMs: statusMs(last.task),
         serviceId: last.service.id,
       },
     ];
   });
+}
+
+/**
+ * How to undo the update of a service, and the unfinished ones of the other members of its group. Without a revision of
+ * their stack, each needs a command. Those that wait come first, or they would go on as soon as the others are healthy.
+ */
+export function rollbackRemedy(tx: ReadTransaction, service: Service, nowMs: number, sentence: string): Remedy {
+  const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
+  const isUnfinished = ({ updateStatus }: Service): boolean =>
+    updateStatus?.state === PAUSED || updateStatus?.state === UPDATING;
+  const group = [service, ...fellowMembers(service, tx.find('service', by.all())).filter(isUnfinished)];
+  const ofStack = wayBackOf(tx, service);
+  if (commandLine(ofStack) !== commandLine(ownWayBack(service))) return remedy(sentence, ofStack);
+  const waits = (one: Service): number => Number(memberInTheWay(one, objectsIn(tx), nowMs) !== undefined);
+  const ordered = group.sort((a, b) => waits(b) - waits(a) || compareTexts(nameOf(a), nameOf(b)));
+  return remedy(...ordered.map((one, at) => remedy(at === 0 ? sentence : 'then', ownWayBack(one))));
 }

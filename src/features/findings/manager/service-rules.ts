@@ -53,6 +53,7 @@ import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
+import { rollbackRemedy } from './member-rules.js';
 import { preparationCause, usedAttemptsCause } from './replica-waits.js';
 import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
@@ -134,16 +135,31 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
   if (member === undefined || !isStuck(member) || nowMs - sinceMs < LACK_MS) return undefined;
   const name = nameOf(service);
-  return {
+  const wait = {
     code: 'update-waits',
     what: `the update of ${name} waits for ${memberWords(member)}`,
-    why: `${memberOf(service)} would lack another member`,
-    ...remedy(
-      'repair that member; or, to update this one anyway:',
-      argv`swarmctl service update ${name} --label-rm ${MEMBER_OF_LABEL}`,
-    ),
     sinceMs,
     follows: [serviceFindingId(nameOf(member.service))],
+  } as const;
+  if (member.hasNewVersion) {
+    const why = `the new version has not worked on ${member.name}, and would take the healthy members down too`;
+    const logs = argv`swarmctl service logs ${nameOf(member.service)}`;
+    return {
+      ...wait,
+      why,
+      ...remedy('see', logs, 'then correct it', rollbackRemedy(tx, service, nowMs, 'or go back:')),
+    };
+  }
+  const tasks = tx.find('task', by.service(member.service.id));
+  const causeId = lostNodeCauseId({ tx, service: member.service, tasks }, [member.replica]);
+  return {
+    ...wait,
+    why: `${memberOf(service)} would lack another member`,
+    ...remedy(
+      `${member.kind === 'stopped' ? 'start' : 'repair'} that member; or, to update this one anyway:`,
+      argv`swarmctl service update ${name} --label-rm ${MEMBER_OF_LABEL}`,
+    ),
+    ...(causeId !== undefined && { causeId }),
   };
 }
 
@@ -174,16 +190,20 @@ function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Prob
   const task = facts.tasks.find((one) => (isOverdue(one) || hasClosedPort(one)) && hasCurrentSpec(one, facts));
   if (task === undefined) return undefined;
   const name = nameOf(facts.service);
-  return {
-    code: 'service-never-healthy',
-    ...(shortage?.downSinceMs !== undefined && { severity: 'critical' }),
-    what: `${name} has started, but has not become healthy`,
+  const cause = {
     why: taskReason(task),
     ...remedy(
       'see',
       argv`swarmctl service logs ${name}`,
       `then wait if it is still starting, or correct its ${hasClosedPort(task) ? 'port' : 'health check'}`,
     ),
+  };
+  return {
+    code: 'service-never-healthy',
+    ...(shortage?.downSinceMs !== undefined && { severity: 'critical' }),
+    what: `${name} has started, but has not become healthy`,
+    // A member's old task has already stopped, and the updates of the others wait for this one.
+    ...(memberOf(facts.service) === undefined ? cause : withUpdate(cause, facts)),
     sinceMs: statusMs(task),
     taskId: task.id,
   };
@@ -229,7 +249,7 @@ function pausedUpdate(facts: ServiceFacts): Problem | undefined {
   // The service's own rollback would only lead to the version that it has just left.
   const other =
     state === PAUSED || commandLine(back) !== commandLine(ownWayBack(facts.service))
-      ? remedy('or go back:', back)
+      ? rollbackRemedy(facts.tx, facts.service, facts.nowMs, 'or go back:')
       : remedy('or try again:', argv`swarmctl service update --force ${name}`);
   const fix = remedy('correct the service and update it again', other);
   const what = `the ${kind} of ${name} is paused`;
@@ -345,7 +365,7 @@ function withReplica(cause: Cause, idle: readonly (Replica | undefined)[], facts
 }
 
 /** Adds an unfinished update to the cause. It is the likely reason, and may have been automatic. */
-function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
+function withUpdate(cause: Cause, { tx, service, nowMs }: ServiceFacts): Cause {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const state = service.updateStatus?.state;
   if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
@@ -357,7 +377,7 @@ function withUpdate(cause: Cause, { tx, service }: ServiceFacts): Cause {
       cause.why,
       `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'in progress'}`,
     ),
-    ...remedy(cause, 'or go back:', wayBackOf(tx, service)),
+    ...remedy(cause, rollbackRemedy(tx, service, nowMs, 'or go back:')),
   };
 }
 
