@@ -33,6 +33,7 @@ export * from './gen/swarmkit/v1/copies_pb.js';
 export * from './gen/swarmkit/v1/data_loss_pb.js';
 export * from './gen/swarmkit/v1/spread_volumes_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
+export * from './gen/swarmkit/v1/notices_pb.js';
 export * from './gen/swarmkit/v1/old_copies_pb.js';
 export * from './gen/swarmkit/v1/deployments_pb.js';
 export * from './gen/swarmkit/v1/backup_jobs_pb.js';

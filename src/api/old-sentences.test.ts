@@ -106,7 +106,7 @@ describe("the words of a leader's sentences", () => {
     ]).toEqual([]);
   });
 
-  it('begin with no prefix that stands for a field of a restore or a move', () => {
+  it('begin with no prefix that stands for a field of a restore, a move or an assignment', () => {
     const senders = 'src/features/{backups/{manager,model},data/manager}/*.ts';
     expect(linesThat(/['"`]warning: /, senders)).toEqual([]);
   });

@@ -426,6 +426,14 @@ describe('a folder whose volume was removed', () => {
     expect((await swarm.run(line(uploadsFile(), 'store'))).text).toContain(`${DIRECTORY} on m1 is outdated`);
   });
 
+  it('is named by the doctor, which does not call its files gone', async () => {
+    const { swarm, run } = await startWithoutVolume();
+    await run('service scale shop_web=1 --detach');
+    await swarm.cluster.step(60_000);
+    const { text } = await swarm.run('cluster doctor');
+    expect(text.replaceAll(/\s+/g, ' ')).toContain(`its files may still be in the folder ${DIRECTORY}`);
+  });
+
   it('is served again without a warning once the volume is bound anew', async () => {
     const { run, localVolumes, places } = await startWithoutVolume();
     localVolumes.bind(VOLUME, DIRECTORY, 'true');
@@ -454,6 +462,13 @@ describe('stack rm', () => {
     const [node = ''] = places();
     swarm.machine(node).executor.localVolumes.volumes.delete('shop_kv');
     expect(await run('stack rm shop')).not.toContain('kept');
+  });
+
+  it('warns of the directory of a folder that has moved away and back', async () => {
+    const { deploy, run } = await start();
+    await deploy(uploadsFile());
+    for (const node of ['w2', 'm1']) await run(`data move shop_folder.uploads --to ${node} --replace`);
+    expect(await run('stack rm shop')).toContain('warning: /srv/shop/uploads on m1 is outdated');
   });
 
   it('warns of an outdated directory, also while a node is down', async () => {

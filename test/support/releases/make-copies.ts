@@ -2,13 +2,16 @@ import { writeFileSync } from 'node:fs';
 
 import { words } from '../engines/docker-cli.js';
 import type { Lab } from '../lab/lab.js';
-import { HEAVY } from '../runner/time-limits.js';
 import { BACKUP, BUSYBOX, writeCheckout } from './make-blog.js';
-import { ADDRESSES, CopiesSwarm, PROJECTS } from './stored-copies.js';
+import { CopiesSwarm, PROJECTS } from './stored-copies.js';
 
 const IDLE = { ...BUSYBOX, command: words('sleep 99999') };
 
-const serviceOf = (volume: string, deploy: object = {}): object => ({ ...IDLE, volumes: [`${volume}:/data`], deploy });
+export const serviceOf = (volume: string, deploy: object = {}): object => ({
+  ...IDLE,
+  volumes: [`${volume}:/data`],
+  deploy,
+});
 
 /** Each service has a volume of its own name. */
 const ATTIC = {
@@ -63,16 +66,11 @@ const GROUP = {
  */
 export async function makeCopies(lab: Lab, file: string, earlier?: string): Promise<void> {
   using swarm = await CopiesSwarm.start(lab, { earlier });
-  const { docker } = swarm.hosts.m1;
-  await docker.ok(words(`swarm init --advertise-addr ${ADDRESSES.m1} --cert-expiry 131400h`), HEAVY);
-  await deployAttic(swarm);
+  await swarm.init();
+  await deployAttic(swarm, ATTIC);
+  await swarm.inVolume('m1', 'attic_folder.uploads', 'echo first >/data/first');
   if (earlier === undefined) await takeOver(swarm);
-  const token = await docker.ok(words('swarm join-token --quiet worker'));
-  for (const name of ['w2', 'w3'] as const) {
-    const join = `swarm join --token ${token} --advertise-addr ${ADDRESSES[name]} ${ADDRESSES.m1}`;
-    await swarm.hosts[name].docker.ok(words(join), HEAVY);
-    await swarm.untilNode(name, 'ready');
-  }
+  await swarm.joinWorkers();
   await move(swarm);
   await restore(swarm);
   if (earlier === undefined) await deployGroup(swarm);
@@ -82,12 +80,14 @@ export async function makeCopies(lab: Lab, file: string, earlier?: string): Prom
   await swarm.store(file);
 }
 
-async function deployAttic(swarm: CopiesSwarm): Promise<void> {
-  writeFileSync(`${PROJECTS}/restic.env`, `RESTIC_REPOSITORY=${swarm.repository.url}\nRESTIC_PASSWORD=word\n`);
+/** Sets up backups, deploys the stack `attic` on m1, and writes the file `first` into each of its named volumes. */
+export async function deployAttic(swarm: CopiesSwarm, file: Record<'services' | 'volumes', object>): Promise<void> {
+  const { projects, repository } = swarm;
+  writeFileSync(`${projects}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=word\n`);
   await swarm.swarmctl('cluster backup --to restic.env --recovery-file recovery.env');
-  writeCheckout(`${PROJECTS}/attic`, { 'compose.yaml': JSON.stringify(ATTIC), 'uploads/.gitkeep': '' });
+  writeCheckout(`${projects}/attic`, { 'compose.yaml': JSON.stringify(file), 'uploads/.gitkeep': '' });
   await swarm.swarmctl('stack deploy attic --yes', 'attic');
-  for (const volume of [...Object.keys(ATTIC.volumes), 'folder.uploads'])
+  for (const volume of Object.keys(file.volumes))
     await swarm.inVolume('m1', `attic_${volume}`, 'echo first >/data/first');
 }
 
@@ -106,7 +106,8 @@ async function move(swarm: CopiesSwarm): Promise<void> {
   await swarm.swarmctl('data assign attic_assigned --node w2 --yes');
 }
 
-async function restore(swarm: CopiesSwarm): Promise<void> {
+/** Restores `attic_restored` in place, and `attic_lost` while w3 is down. Both get the file `own` after their backup. */
+export async function restore(swarm: CopiesSwarm): Promise<void> {
   await swarm.swarmctl('data backup --stack attic');
   await swarm.inVolume('m1', 'attic_restored', 'echo own >/data/own');
   await swarm.swarmctl('data restore attic_restored --yes');

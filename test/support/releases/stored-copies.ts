@@ -47,7 +47,7 @@ export class CopiesSwarm implements Disposable {
     readonly hosts: Readonly<Record<HostName, Host>>,
     readonly repository: ResticServer,
     private readonly env: Readonly<Record<string, string>>,
-    private readonly client: string,
+    private client: string,
     readonly projects: string,
   ) {}
 
@@ -90,6 +90,30 @@ export class CopiesSwarm implements Disposable {
   [Symbol.dispose](): void {
     this.repository[Symbol.dispose]();
     rmSync(this.projects, { recursive: true, force: true });
+  }
+
+  async init(): Promise<void> {
+    await this.hosts.m1.docker.ok(words(`swarm init --advertise-addr ${ADDRESSES.m1} --cert-expiry 131400h`), HEAVY);
+  }
+
+  async joinWorkers(): Promise<void> {
+    const token = await this.hosts.m1.docker.ok(words('swarm join-token --quiet worker'));
+    for (const name of ['w2', 'w3'] as const) {
+      const join = `swarm join --token ${token} --advertise-addr ${ADDRESSES[name]} ${ADDRESSES.m1}`;
+      await this.hosts[name].docker.ok(words(join), HEAVY);
+      await this.untilNode(name, 'ready');
+    }
+  }
+
+  /** Replaces swarmd on all hosts while their containers run, and uses the swarmctl beside it from then on. */
+  async upgrade(swarmd: string): Promise<void> {
+    for (const name of NAMES) await this.hosts[name].swarmd.stop();
+    for (const name of NAMES) {
+      this.hosts[name].install(swarmd);
+      await this.hosts[name].swarmd.startActive();
+    }
+    this.client = `${dirname(swarmd)}/swarmctl`;
+    for (const name of NAMES) await this.untilNode(name, 'ready');
   }
 
   /** Runs swarmctl in a project's folder, and returns all that it has printed. */

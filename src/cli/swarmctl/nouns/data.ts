@@ -4,7 +4,10 @@ import {
   DataVolumeSchema,
   msFromTimestamp,
   needsNewerLeader,
-  warningInLine,
+  Notice_Kind,
+  noticeLine,
+  noticesOf,
+  type Notice,
   type DataVolume,
 } from '../../../api/index.js';
 import { argv, commandLine, humanSize, oneLine } from '../../../base/index.js';
@@ -201,9 +204,11 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
   if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
   const node = await resolveReadyNode(session, flags.node);
   const request = { volumes: [...volumes], nodeId: node.id };
-  const { consequences, losses } = await planAssignment(session, request);
-  await session.notes(consequences.filter((line) => warningInLine(line) === undefined));
-  await session.report.tell(consequences.filter((line) => warningInLine(line) !== undefined));
+  const { consequences, losses, ...plan } = await planAssignment(session, request);
+  const notices = noticesOf({ notices: plan.notices, notes: consequences });
+  const isWarning = ({ kind }: Notice): boolean => kind === Notice_Kind.WARNING;
+  await session.notes(notices.filter((notice) => !isWarning(notice)).map(noticeLine));
+  await session.report.notices(notices.filter(isWarning));
   await session.report.warnOfLosses(losses);
   await session.report.settle();
   if (flags.yes !== true) await confirm(session, 'Assign?');

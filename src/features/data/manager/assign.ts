@@ -1,13 +1,19 @@
 import {
+  AssignDataResponseSchema,
   CopyCause,
   CopyStanding,
   create,
   DataCopy_Kind,
   DataLoss_Fate,
   DataRecordSchema,
+  plainNotice,
+  warningNotice,
+  withOldNotes,
   type AssignDataRequest,
+  type AssignDataResponse,
   type DataLoss,
   type DataRecord,
+  type Notice,
   type VolumeSight,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
@@ -53,20 +59,23 @@ export async function assign(
   request: AssignDataRequest,
   deps: DataDeps & { readonly copies: CopyFinder },
   signal: AbortSignal,
-): Promise<{ consequences: string[]; losses: DataLoss[] }> {
+): Promise<AssignDataResponse> {
   const { nodeId } = request;
   const volumes = [...new Set(request.volumes)];
   deps.store.view((tx) => checkAssignment(tx, request));
   const targets = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
-  const consequences: string[] = [];
-  for (const target of targets) consequences.push(await consequenceOf(target, deps));
+  const notices: Notice[] = [];
+  for (const target of targets) notices.push(plainNotice(await consequenceOf(target, deps)));
   if (request.dryRun) {
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
-    consequences.push(...obstacles.map((obstacle) => `Tasks will wait, because ${obstacle}.`));
-    consequences.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)));
-    consequences.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)));
+    notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
+    notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
+    notices.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)).map(warningNotice));
     const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
-    return { consequences, losses: deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)) };
+    return responseWith(
+      notices,
+      deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)),
+    );
   }
   const sights = new Map<string, VolumeSight | undefined>();
   for (const target of targets)
@@ -89,7 +98,11 @@ export async function assign(
     writeRecords(batch, records, deps);
   });
   deps.log.info({ volumes, 'node.id': nodeId }, 'assigned volumes');
-  return { consequences, losses: [] };
+  return responseWith(notices, []);
+}
+
+function responseWith(notices: Notice[], losses: DataLoss[]): AssignDataResponse {
+  return create(AssignDataResponseSchema, { notices, consequences: withOldNotes(notices).notes, losses });
 }
 
 /** A member may always run where its volumes are, so nothing else keeps it off the node of another member. */
@@ -97,7 +110,7 @@ function sharedNodeWarnings(tx: ReadTransaction, nodeId: string, volumes: readon
   const node = nodeName(tx, nodeId);
   return otherMembersOn(tx, nodeId, withCompanions(tx, volumes)).map(
     ({ name, service }) =>
-      `warning: ${node} has ${name}, another member of ${memberOf(service)}: the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`,
+      `${node} has ${name}, another member of ${memberOf(service)}: the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`,
   );
 }
 

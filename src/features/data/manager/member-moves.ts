@@ -43,7 +43,7 @@ export function neededMemberWarnings(
   const targets = new Map(volumes.map((volume) => [volume, nodeId]));
   return groupsAffectedBy(tx, targets, new Map()).flatMap(({ members, stops }) => {
     const objection = objectionTo({ stops: stops.filter((member) => member.nodeId !== nodeId) }, members);
-    return objection === undefined ? [] : `warning: ${objectionWords(tx, 'assignment', objection)}`;
+    return objection === undefined ? [] : objectionWords(tx, 'assignment', objection);
   });
 }
 

@@ -17,6 +17,7 @@ import {
   dataOfTask,
   dataRecords,
   homeName,
+  isLatestDirectory,
   isNodeLost,
   needsCopyOnEachNode,
   nodeTrouble,
@@ -175,11 +176,13 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     };
   }
   const isMissing = trouble === VolumeTrouble.MISSING;
+  const folder = copiesOf(tx, volume).find(isLatestDirectory);
+  const where = folder === undefined ? 'are not there any more' : `may still be in the folder ${folder.name}`;
   const own = isMissing ? 'to start with an empty volume:' : 'to continue with the files that it has now:';
   return {
     code: isMissing ? 'data-missing' : 'data-made-anew',
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
-    why: 'its files are not there any more, and no task starts without them unless you say so',
+    why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
       remedy(backupAdvice(volume, backupOf(volume)), olderCopyAdvice(tx, record, home), own, accept)),
   };

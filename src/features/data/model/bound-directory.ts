@@ -47,6 +47,6 @@ function bindingCommand(volume: string, directory: string): Argv {
 }
 
 /** Whether this is a directory that has the latest files of a volume, which itself was removed. */
-function isLatestDirectory({ kind, isOutdated }: DataCopy): boolean {
+export function isLatestDirectory({ kind, isOutdated }: DataCopy): boolean {
   return kind === DataCopy_Kind.DIRECTORY && !isOutdated;
 }
