@@ -1,6 +1,7 @@
 // Deals random actions to the seeds, and prefers pairs that no earlier hand of the deal has. Each seed knows its hand
 // from its number alone, so it can be repeated alone.
-import { randomInt, type Random } from '../../../src/base/index.js';
+// `npm run sim` loads this file itself, on a Node.js that may be too old for the rest of `src/base`.
+import { randomInt, type Random } from '../../../src/base/random.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 import { SHAPES, type Shape } from './shapes.js';
 import {
