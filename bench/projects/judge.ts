@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 
 import { PLACEHOLDER } from '../../src/features/folders/model/folder-names.js';
-import { isJob, membersOf, type NamedService, type Project } from '../../src/features/compose/model/project.js';
+import { isJob, namedServicesOf, type NamedService, type Project } from '../../src/features/compose/model/project.js';
 import { inside, type Machine } from '../../test/support/installation/machines.js';
 import type { Viewpoint } from '../../test/support/networks/probes.js';
 import { OWN_PORT, tcpPortsOf } from './stand-ins.js';
@@ -24,7 +24,7 @@ interface Container extends NamedService {
 
 /** What does not work as under Compose. It reads containers and asks from outside, and never reads a spec. */
 export async function faultsOf(project: Project, scene: Scene): Promise<readonly string[]> {
-  const servers = membersOf(project).filter((member) => !isJob(member) && member.service.deploy?.replicas !== 0);
+  const servers = namedServicesOf(project).filter((member) => !isJob(member) && member.service.deploy?.replicas !== 0);
   const found = await Promise.all(servers.map((member) => containerOf(member, scene)));
   const containers = found.filter((one) => one !== undefined);
   const faults = servers.flatMap(({ name }, at) => (found[at] === undefined ? `${name} has no container` : []));

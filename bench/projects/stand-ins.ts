@@ -1,4 +1,4 @@
-import { isJob, membersOf, type NamedService, type Project } from '../../src/features/compose/model/project.js';
+import { isJob, namedServicesOf, type NamedService, type Project } from '../../src/features/compose/model/project.js';
 
 /** Every stand-in answers here, on all its addresses, unless it shares them with another. */
 export const OWN_PORT = 7777;
@@ -8,7 +8,7 @@ export const BUILD_FOLDER = 'stand-in';
 
 /** A Compose file that replaces the programs of a project by busybox, and leaves all else. */
 export function standIns(project: Project): string {
-  const services = membersOf(project).map((member) => {
+  const services = namedServicesOf(project).map((member) => {
     const keys = Object.entries(keysOf(member)).map(([key, value]) => `    ${key}: !override ${JSON.stringify(value)}`);
     return [`  ${JSON.stringify(member.name)}:`, ...keys].join('\n');
   });

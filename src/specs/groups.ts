@@ -36,14 +36,14 @@ export function hasLostOwner(task: Task): boolean {
   return taskState(task) === TaskState.SHUTDOWN && networkModeOf(task.spec)?.kind === 'sidecar';
 }
 
-/** Equal for the members of one group, and undefined for a service without one. */
+/** Equal for the services of one group, and undefined for a service without one. */
 export function groupKeyOf(service: Pick<Service, 'spec'>): string | undefined {
   const name = service.spec?.annotations?.labels[GROUP_LABEL];
   return name === undefined || !isDeclared(service) ? undefined : `${stackOf(service.spec) ?? ''}/${name}`;
 }
 
-/** All members of the groups that these services are in. */
-export function membersOfGroups(tx: ReadTransaction, services: readonly Service[]): readonly Service[] {
+/** All services of the groups that these services are in. */
+export function servicesGroupedWith(tx: ReadTransaction, services: readonly Service[]): readonly Service[] {
   const keys = new Set<string | undefined>(services.flatMap((service) => groupKeyOf(service) ?? []));
   return keys.size === 0 ? [] : tx.find('service', by.all()).filter((service) => keys.has(groupKeyOf(service)));
 }

@@ -60,14 +60,6 @@ export class Session extends Connection {
     await this.report.above(() => this.terminal.write(text.endsWith('\n') ? text : `${text}\n`));
   }
 
-  note(text: string): Promise<void> {
-    return this.report.note(text);
-  }
-
-  notes(texts: readonly string[]): Promise<void> {
-    return this.report.notes(texts);
-  }
-
   /** Prints an object as JSON if requested, else as the page from `render`. */
   async printObject(schema: DescMessage, object: object, render: () => Promise<string>): Promise<void> {
     await this.print(this.flags.json ? renderJson(messageJson(schema, object)) : await render());

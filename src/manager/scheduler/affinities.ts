@@ -117,7 +117,7 @@ export class Affinities {
     if (group === undefined) return undefined;
     const place = this.groups.placeOf(group);
     if (place !== undefined) return { group: place };
-    if ([...this.#unfinished.values()].includes(stackOf(group.members[0]?.spec) ?? '')) {
+    if ([...this.#unfinished.values()].includes(stackOf(group.services[0]?.spec) ?? '')) {
       return { group: { nodeId: undefined, why: `its group ${group.name} waits for the rest of the deployment` } };
     }
     const mates = this.#mates.get(group) ?? matesOf(group, this.members);
@@ -145,18 +145,18 @@ export function isTied(service: Service): boolean {
 }
 
 /**
- * What each member needs of a node, and then the capacity for all. Cluster volumes follow a task, so they do not count.
+ * What each service needs of a node, and then the capacity for all. Cluster volumes follow a task, so they do not count.
  */
-function matesOf({ name, members }: Group, places: MemberPlaces): readonly Mate[] {
+function matesOf({ name, services }: Group, places: MemberPlaces): readonly Mate[] {
   const blank = create(TaskSchema);
-  const mates = members.map((member) => {
-    const endpoint = { ...create(EndpointSchema), ports: member.spec?.endpoint?.ports ?? [] };
-    const required = requirementsOf({ ...blank, serviceId: member.id, spec: member.spec?.task, endpoint });
-    const fellows = places.fellowsOf(nameOf(member), 1n);
-    return { who: `service ${nameOf(member)}`, required: { ...required, clusterMounts: [], fellows }, member };
+  const mates = services.map((service) => {
+    const endpoint = { ...create(EndpointSchema), ports: service.spec?.endpoint?.ports ?? [] };
+    const required = requirementsOf({ ...blank, serviceId: service.id, spec: service.spec?.task, endpoint });
+    const fellows = places.fellowsOf(nameOf(service), 1n);
+    return { who: `service ${nameOf(service)}`, required: { ...required, clusterMounts: [], fellows }, service };
   });
   const total = (kind: 'nanoCpus' | 'memoryBytes'): number =>
-    mates.reduce((sum, { required, member }) => sum + required[kind] * tasksAtOnce(member), 0);
+    mates.reduce((sum, { required, service }) => sum + required[kind] * tasksAtOnce(service), 0);
   const combined = { ...requirementsOf(blank), nanoCpus: total('nanoCpus'), memoryBytes: total('memoryBytes') };
   return [...mates, { who: `the whole group ${name}`, required: combined }];
 }

@@ -9,7 +9,7 @@ import type { Requirements } from './requirements.js';
 /** Whether the task restarts a member of a replicated group, or a service that runs on one node with a member. */
 export function mayOutlastDrain({ affinities }: ClusterState, task: Task): boolean {
   if (task.jobIteration !== undefined || movedFrom(task) !== undefined) return false;
-  const mates = affinities.groups.groupOf(task)?.members ?? [];
+  const mates = affinities.groups.groupOf(task)?.services ?? [];
   return affinities.members.has(serviceNameOf(task)) || mates.some((mate) => memberOf(mate) !== undefined);
 }
 

@@ -68,7 +68,7 @@ async function checkTasks(stage: Stage, faults: readonly Fault[]): Promise<void>
   if (breaks(faults, /agent\/.* (stepFor|serverStepFor|withBackupPipe)$/)) return;
   if (!isHeldByModel(stage, 'plain', faults)) assert.equal(stage.running('plain').length, 2, 'tasks were not replaced');
   // To end a move, the leader has to read and write the volume's record.
-  if (!breaks(faults, /^data\/(manager\/(keeper|claims|data-server|volume-work-queue)|model\/data-record)/)) {
+  if (!breaks(faults, /^data\/(manager\/(keeper|volume-locks|data-server|volume-work-queue)|model\/data-record)/)) {
     for (const { volume, movingTo } of withoutFaults(() => cluster.view(dataRecords)))
       assert(movingTo === '', `a move holds ${volume}`);
   }

@@ -6,6 +6,7 @@ import { expect } from 'vitest';
 import { networkName, StackItemSchema, type ServiceSpec, type StackItem } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
 import { Session } from '../../../src/cli/swarmctl/session.js';
+import { noteWriter } from '../../../src/cli/swarmctl/stack/submit.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { readStackFile } from '../../../src/client/stack-file/read-stack-file.js';
 import { asDeployed } from '../../../src/features/compose/model/as-deployed.js';
@@ -121,7 +122,7 @@ async function itemsOfDocker(stack: string, file: StackFile): Promise<readonly S
     await control.createConfig({ spec: { annotations: { name }, data } }, call);
   const source = { stack, flags: ['--compose-file', '-'], input: stackText(file, new Map()) };
   const deps = { docker: runDocker, files: { random: new SeededRandom(9) }, version: '1' };
-  const { items } = await readStackFile(session, source, deps, session);
+  const { items } = await readStackFile(session, source, deps, noteWriter(session));
   const names = new Map(
     world.store.view((tx) => tx.find('network', by.all())).map((one) => [one.id, networkName(one)]),
   );

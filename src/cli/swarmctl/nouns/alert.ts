@@ -84,7 +84,7 @@ async function add(session: Session, [name = '']: readonly string[], flags: AddF
   const { target, created } = await session.settings.setAlert(request, session.call).catch(explain);
   await session.print(name);
   const done = `${created ? 'Added' : 'Changed'}: ${target?.format} to ${target?.host}.`;
-  await session.note(`${done} To try it: swarmctl alert test ${name}`);
+  await session.report.note(`${done} To try it: swarmctl alert test ${name}`);
 }
 
 async function heartbeatFields({ control, call }: Session, period: string) {
@@ -114,7 +114,7 @@ async function list(session: Session, _args: readonly string[], flags: { readonl
   const objects = targets.map((target) => ({ ...target, id: target.name }));
   const rows = async () => targets.map((target) => rowOf(target, session.clock.nowMs()));
   await session.printList({ schema: AlertTargetSchema, objects, columns: COLUMNS, rows }, flags.quiet === true);
-  if (mutedUntil !== undefined) await session.note(mutedText(mutedUntil));
+  if (mutedUntil !== undefined) await session.report.note(mutedText(mutedUntil));
 }
 
 function rowOf(target: AlertTarget, nowMs: number): readonly string[] {
@@ -129,13 +129,13 @@ async function test(session: Session, [name = '']: readonly string[]): Promise<v
     const text = `not delivered: ${error} (to correct the target: swarmctl alert add ${name} --url-file FILE)`;
     throw refusal(text);
   }
-  await session.note('The receiver accepted the message.');
+  await session.report.note('The receiver accepted the message.');
 }
 
 async function mute(session: Session, [text = '0']: readonly string[]): Promise<void> {
   const duration = parseDuration('duration', text);
   const { mutedUntil } = await session.settings.muteAlerts({ duration }, session.call).catch(explain);
-  await session.note(mutedUntil === undefined ? 'Alerts are not muted.' : mutedText(mutedUntil));
+  await session.report.note(mutedUntil === undefined ? 'Alerts are not muted.' : mutedText(mutedUntil));
 }
 
 function mutedText(until: MuteAlertsResponse['mutedUntil']): string {

@@ -48,7 +48,7 @@ async function audit(session: Session, _args: readonly string[], flags: Flags): 
     false,
   );
   const [oldest] = entries;
-  if (hasMore && oldest !== undefined) await session.note(`For earlier entries, add --until ${timeOf(oldest)}`);
+  if (hasMore && oldest !== undefined) await session.report.note(`For earlier entries, add --until ${timeOf(oldest)}`);
   session.report.warnOfEach(warnings);
 }
 

@@ -90,7 +90,7 @@ async function save(session: Session, path: string, files: BackupFiles, flags: B
   await show(session, path, written, secret.generated);
   const { basis } = written.header;
   if (basis === BackupBasis.UNCONFIRMED || basis === BackupBasis.NO_LEADER) {
-    await session.note(`note: ${BASIS_TEXTS[basis]} (index ${written.header.index}).`);
+    await session.report.note(`note: ${BASIS_TEXTS[basis]} (index ${written.header.index}).`);
   }
   if (secret.generated === undefined || session.flags.json) return;
   await session.print(

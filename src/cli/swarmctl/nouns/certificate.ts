@@ -62,7 +62,9 @@ export function addCertificateCommands(program: Program): void {
     (session, names) =>
       forEach(session, names, async (name) => {
         await report(session, await session.certificates.renewCertificate({ name }, session.call).catch(explain));
-        await session.note('The leader orders it as soon as the limits of the CA allow; see swarmctl certificate ls');
+        await session.report.note(
+          'The leader orders it as soon as the limits of the CA allow; see swarmctl certificate ls',
+        );
       }),
   );
   noun.command(
@@ -107,7 +109,7 @@ async function order(
   const older = explainOlderLeader('order certificates through a DNS provider');
   await forEach(session, names, async (name) => {
     await report(session, await session.certificates.orderCertificate({ name, dns }, session.call).catch(older));
-    await session.note('The leader orders and renews it in the background; see swarmctl certificate ls');
+    await session.report.note('The leader orders and renews it in the background; see swarmctl certificate ls');
   });
 }
 

@@ -69,7 +69,7 @@ async function show(session: Session): Promise<void> {
     return session.print(renderJson({ root, rotating, waitsFor: waitsFor.map(({ id }) => id) }));
   }
   await session.print(root);
-  if (cluster.rootCa?.rootRotation !== undefined) await session.note(progressText(waitsFor));
+  if (cluster.rootCa?.rootRotation !== undefined) await session.report.note(progressText(waitsFor));
 }
 
 async function rotate(session: Session, flags: CaFlags): Promise<void> {
@@ -141,11 +141,11 @@ async function followRotation(session: Session): Promise<void> {
   try {
     await awaitRotation(session, async (waitsFor) => {
       const text = progressText(waitsFor);
-      if (text !== said) await session.note(text);
+      if (text !== said) await session.report.note(text);
       said = text;
     });
   } catch (error) {
-    if (session.signal.aborted) await session.note('swarmctl: the rotation continues: see swarmctl cluster ca');
+    if (session.signal.aborted) await session.report.note('swarmctl: the rotation continues: see swarmctl cluster ca');
     throw error;
   }
 }

@@ -307,7 +307,7 @@ async function showUnlockKey(session: Session, quiet: boolean): Promise<void> {
   const { unlockKey } = await session.ca.getUnlockKey({}, session.call);
   const key = unlockKey.length === 0 ? '' : formatUnlockKey(unlockKey);
   if (session.flags.json) await session.print(renderJson({ locked: key !== '', unlockKey: key }));
-  else if (key === '') await session.note('Managers are not locked: no key is needed.');
+  else if (key === '') await session.report.note('Managers are not locked: no key is needed.');
   else if (quiet) await session.print(key);
   else
     await session.print(

@@ -185,5 +185,5 @@ export async function repositoryTaskIn(session: Session, flags: RepositoryFlags)
 }
 
 export function jobNotes(session: Session): Report<ScriptEvent> {
-  return (event) => session.note(eventText(TEXTS, event));
+  return (event) => session.report.note(eventText(TEXTS, event));
 }

@@ -51,9 +51,10 @@ async function writeExport(
   for await (const part of session.restores.exportDump(request, session.stream)) {
     const one = part.snapshot as Snapshot | undefined;
     if (one === undefined) await session.terminal.write(part.data);
-    else if (path !== undefined) await session.note(`exporting ${path} from snapshot ${shortId(one)} of ${one.time}`);
+    else if (path !== undefined)
+      await session.report.note(`exporting ${path} from snapshot ${shortId(one)} of ${one.time}`);
     else
-      await session.note(
+      await session.report.note(
         `exporting snapshot ${shortId(one)} of ${one.time}: ${kindText(one.kind)}, ${humanSize(BigInt(one.bytes))}`,
       );
   }

@@ -50,7 +50,7 @@ export async function moveAndShow(
   if (isResult) {
     await report.settle();
     await session.print(places.join('\n'));
-    await session.notes(outage);
+    await session.report.notes(outage);
   } else await report.detail(...places, ...outage);
   return moved.serviceIds;
 }

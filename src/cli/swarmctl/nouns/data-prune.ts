@@ -59,7 +59,7 @@ export async function printOldCopies(session: Session, found: OldCopies, isQuiet
 export async function noteOldCopies(session: Session, { copies, failures }: OldCopies): Promise<void> {
   if (copies.length > 0) {
     await session.terminal.writeError(`\n${session.table(COLUMNS, rowsOf(session, copies))}`);
-    await session.note('to delete old copies: swarmctl data prune');
+    await session.report.note('to delete old copies: swarmctl data prune');
   }
   warnOfFailures(
     session,
@@ -93,9 +93,9 @@ async function prune(session: Session, names: readonly string[], flags: PruneFla
     keepReason === '' && (areNamed || warning === '' || isDue);
   const chosen = listed.filter(isChosen);
   for (const copy of listed)
-    await (isChosen(copy) ? session.note(oneLine(deleteLine(session, copy))) : noteKept(session, copy));
+    await (isChosen(copy) ? session.report.note(oneLine(deleteLine(session, copy))) : noteKept(session, copy));
   await session.report.warnOfLosses(chosen.flatMap((copy) => lossWith(copy, flags.yes !== true) ?? []));
-  if (listed.length === 0) await session.note('found no old copies');
+  if (listed.length === 0) await session.report.note('found no old copies');
   const count = chosen.length === 1 ? '1 old copy' : `${chosen.length} old copies`;
   if (chosen.length > 0 && flags.yes !== true) await confirm(session, `Permanently delete ${count}?`);
   let hasFailed = areNamed && chosen.length < listed.length;
@@ -146,7 +146,7 @@ function lossWith(copy: OldCopy, isAsked: boolean): DataLoss | undefined {
 
 function noteKept(session: Session, copy: OldCopy): Promise<void> {
   const { name, hostname, keepReason, warning, sparedUntil, loss } = copy;
-  if (keepReason !== '') return session.note(oneLine(`keep ${titleOf(copy)}: ${keepReason}`));
+  if (keepReason !== '') return session.report.note(oneLine(`keep ${titleOf(copy)}: ${keepReason}`));
   const until = sparedUntil === undefined ? '' : ` until ${minuteText(msFromTimestamp(sparedUntil))}`;
   return session.report.note(
     oneLine(`keep ${titleOf(copy)}${until}: ${warning}`),

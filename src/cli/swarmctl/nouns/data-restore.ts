@@ -148,7 +148,7 @@ async function restoreStacks(session: Session, request: RestoreRequest, flags: R
   }
   const ends = new Map<string, RestoreEnd | undefined>();
   const restoreStack = async (stack: string): Promise<void> => {
-    await session.note(`stack ${stack}:`);
+    await session.report.note(`stack ${stack}:`);
     const plan = await planRestore(session, { ...request, stack }).catch(unlessUnknown);
     if (plan?.restore === undefined) throw refusal(OLDER_LEADER);
     if (plan.restore.state === Restore_State.PLANNED) await agree(session, plan, plan.restore, flags);
@@ -183,7 +183,7 @@ async function carryOut(session: Session, restore: Restore, flags: RestoreFlags)
     );
   }
   if (flags.detach === true && restore.state !== Restore_State.DONE) {
-    await session.note('repeat the command to follow it');
+    await session.report.note('repeat the command to follow it');
     return undefined;
   }
   const shownName = await readVolumeNames(session);
@@ -268,7 +268,7 @@ async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: R
     plan.losses.map((loss) => ({ ...loss, text: loss.text.replace(loss.name, () => shownName(loss.name)) })),
   );
   // A leader before release 0.15.0 names no losses.
-  if (plan.losses.length === 0) await session.notes(volumes.flatMap(keptLines));
+  if (plan.losses.length === 0) await session.report.notes(volumes.flatMap(keptLines));
   const question = mode === RestoreMode.UNDO ? 'Go back?' : 'No files are deleted. Restore, and switch over?';
   if (flags.yes !== true) return confirm(session, question);
   await session.report.settle();
@@ -340,10 +340,10 @@ async function underOlderLeader(session: Session, request: RestoreRequest, node:
   await restoreCopy(session, { volume: volumes[0] ?? '', copy, node, id, from, repository }, (event) => {
     if (event.kind === 'restoring') {
       const { what, cautions } = describeSnapshot(event);
-      return session.note([`restoring ${what}`, ...cautions.map(noticeLine)].join('\n'));
+      return session.report.note([`restoring ${what}`, ...cautions.map(noticeLine)].join('\n'));
     }
     return event.kind === 'interrupted'
-      ? session.note(`swarmctl: interrupted; ${event.warning}`)
+      ? session.report.note(`swarmctl: interrupted; ${event.warning}`)
       : jobNotes(session)(event);
   });
   await session.print(`${copy} is on ${nodeName(node)}`);

@@ -74,10 +74,12 @@ export function addSnapshotsCommand(noun: Noun): void {
         hasOnlyFilesTested: hasOnlyFilesTested(one.id, tests),
       }));
       await session.print(session.flags.json ? renderJson(objects) : session.table(COLUMNS, rows));
-      if (note !== '') await session.note(note);
-      for (const line of session.flags.json ? [] : tests.flatMap(testLines)) await session.note(line);
+      if (note !== '') await session.report.note(note);
+      for (const line of session.flags.json ? [] : tests.flatMap(testLines)) await session.report.note(line);
       if (session.flags.json || objects.every(({ isOfThisSwarm }) => isOfThisSwarm)) return;
-      await session.note('STACK@SWARM belongs to another swarm: a restore uses it only with --from or --snapshot');
+      await session.report.note(
+        'STACK@SWARM belongs to another swarm: a restore uses it only with --from or --snapshot',
+      );
     },
   );
 }

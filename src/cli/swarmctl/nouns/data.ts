@@ -207,7 +207,7 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
   const { consequences, losses, ...plan } = await planAssignment(session, request);
   const notices = noticesOf({ notices: plan.notices, notes: consequences });
   const isWarning = ({ kind }: Notice): boolean => kind === Notice_Kind.WARNING;
-  await session.notes(notices.filter((notice) => !isWarning(notice)).map(noticeLine));
+  await session.report.notes(notices.filter((notice) => !isWarning(notice)).map(noticeLine));
   await session.report.notices(notices.filter(isWarning));
   await session.report.warnOfLosses(losses);
   await session.report.settle();

@@ -94,7 +94,7 @@ export function addDoctor(noun: Noun): void {
         throw refusal(text);
       }
       await dismiss(control, findings, id, call);
-      await session.note('Dismissed. It comes back if it happens again.');
+      await session.report.note('Dismissed. It comes back if it happens again.');
     },
   );
 }

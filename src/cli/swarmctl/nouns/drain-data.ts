@@ -90,7 +90,7 @@ async function showPlan(
     hostname || 'no node fits',
     services.join(', '),
   ]);
-  if (rows.length === 0) await session.note(`node ${shownNodeName(node)} has no volumes to move`);
+  if (rows.length === 0) await session.report.note(`node ${shownNodeName(node)} has no volumes to move`);
   else await session.print(session.table(COLUMNS, rows));
   if (unrecorded.length > 0) session.report.warn(untrackedText(unrecorded));
   const stuck = moves.filter(({ nodeId }) => nodeId === '');

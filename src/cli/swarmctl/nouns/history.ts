@@ -43,13 +43,13 @@ async function history(session: Session, _args: readonly string[], flags: Flags)
     session.flags.json ? renderJson(entries.map(jsonOf)) : renderTable(COLUMNS, entries.map(rowOf), undefined),
   );
   if (hasMore)
-    await session.note(`For earlier entries, add --until ${new Date(entries[0]?.startMs ?? 0).toISOString()}`);
+    await session.report.note(`For earlier entries, add --until ${new Date(entries[0]?.startMs ?? 0).toISOString()}`);
   session.report.warnOfEach(warnings);
   if (flags.stack !== undefined && !entries.some(({ stack }) => stack === flags.stack))
-    await session.notes([`No entry of this period is about a stack named ${flags.stack}.`]);
+    await session.report.notes([`No entry of this period is about a stack named ${flags.stack}.`]);
   const failure = entries.findLast(({ tone, stack }) => tone === 'failed' && stack !== '');
   if (failure !== undefined && !session.flags.json)
-    await session.note(`The logs around the last failure: ${logsCommand(failure)}`);
+    await session.report.note(`The logs around the last failure: ${logsCommand(failure)}`);
 }
 
 function rowOf({ startMs, endMs, isOngoing, count, what, why, author }: TimelineEntry): readonly string[] {

@@ -49,5 +49,7 @@ async function noteLeftOut(session: Session, image: string, asked: readonly stri
   const names = nodes.filter(({ id }) => !ids.has(id)).map(nodeName);
   if (names.length === 0) return;
   const remedy = `for a stock node: ${commandLine(argv`docker save ${image}`)} | ssh NODE docker load`;
-  await session.note(oneLine(`not sent to ${names.sort().join(', ')}: stock, down or without Docker; ${remedy}`));
+  await session.report.note(
+    oneLine(`not sent to ${names.sort().join(', ')}: stock, down or without Docker; ${remedy}`),
+  );
 }

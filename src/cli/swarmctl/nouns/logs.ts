@@ -69,7 +69,9 @@ export function addLogsCommand(
       const sources = new LogSources(session);
       const prefixOf = prefixes(session, sources);
       const style = { timestamps: flags.timestamps === true, joinsStreams: command.joinsStreams === true };
-      for await (const lines of readLogs(session, sources, query, (event) => session.note(eventText(TEXTS, event)))) {
+      for await (const lines of readLogs(session, sources, query, (event) =>
+        session.report.note(eventText(TEXTS, event)),
+      )) {
         await show(session, prefixOf, lines, style);
       }
     },

@@ -31,7 +31,9 @@ export interface NetworkOptionFlags {
 export async function setNetworkOptions(session: Session, flags: NetworkOptionFlags): Promise<Cluster> {
   const set = parseOptions('--network-opt', flags.networkOpt ?? []);
   const change = create(NetworkOptionsChangeSchema, { set, remove: [...(flags.networkOptRm ?? [])] });
-  return changeNetworkOptions(session, change, async (event) => session.note(await networkOptionsText(session, event)));
+  return changeNetworkOptions(session, change, async (event) =>
+    session.report.note(await networkOptionsText(session, event)),
+  );
 }
 
 /** Tells the user also what stays as it was. */

@@ -123,7 +123,7 @@ async function waitForDemotion(session: Session, names: readonly string[]): Prom
   };
   // A manager that demotes itself stops answering.
   if (await pollUntil(poll, { ...DEMOTION, clock, signal }).catch(() => false)) return;
-  await session.note(
+  await session.report.note(
     'the demotion may not be complete: do not stop a node while swarmctl node ls shows its manager status',
   );
   signal.throwIfAborted();
@@ -147,7 +147,7 @@ async function remove(session: Session, given: string, force: boolean): Promise<
 }
 
 async function advise(session: Session, { lines, remedies }: NodeAdvice): Promise<void> {
-  await session.notes(lines);
+  await session.report.notes(lines);
   if (remedies.length > 0) await session.report.result('', { next: remedies });
 }
 
@@ -206,5 +206,5 @@ async function changeNode(session: Session, given: string, change: (spec: NodeSp
     },
   );
   if (isChanged) await session.print(given);
-  else await session.note(`node ${given}: nothing to change`);
+  else await session.report.note(`node ${given}: nothing to change`);
 }

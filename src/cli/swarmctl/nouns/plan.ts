@@ -75,7 +75,7 @@ async function plan(session: Session, given: string | undefined, changes: PlanFl
   const request = { serviceId: service?.id ?? '', spec, rollback: changes.rollback === true };
   const answer = await session.explain.planService(request, session.call).catch(async (error: unknown) => {
     if (given === undefined && changes.file !== undefined)
-      await session.note('planned as a new service; for an update, write: service plan SERVICE --file FILE');
+      await session.report.note('planned as a new service; for an update, write: service plan SERVICE --file FILE');
     const text = changes.showValues === true ? errorText(error) : withoutTemplate(errorText(error));
     throw text === errorText(error) ? error : new SwarmError(toSwarmError(error).code, text);
   });

@@ -91,7 +91,7 @@ export function addProxyCommands(program: Program, files: BackupFiles): void {
     { usage: 'disable', description: 'Stop the proxy; its settings and certificates stay', options: [force] },
     async (session, _args, flags) => {
       await session.proxy.disableProxy({ force: flags.force === true }, session.call).catch(explain);
-      await session.note('The proxy is disabled.');
+      await session.report.note('The proxy is disabled.');
     },
   );
 }
@@ -118,7 +118,7 @@ async function enable(session: Session, files: BackupFiles, flags: EnableFlags):
   session.report.warnOfEach(warnings);
   if (flags.detach === true) return;
   await followService(session, serviceId, { aim: 'forward', timeoutMs });
-  await session.note(`The proxy is enabled. A service gets a name with the label ${HOST_LABEL}=NAME:PORT`);
+  await session.report.note(`The proxy is enabled. A service gets a name with the label ${HOST_LABEL}=NAME:PORT`);
   await showRoutes(session, () => true);
 }
 
@@ -127,7 +127,8 @@ export async function upgradeProxy(session: Session, flags: WaitFlags): Promise<
   const timeoutMs = timeoutOf(flags);
   const status = await withRetries(session, () => session.proxy.readProxy({}, session.call)).catch(unlessUnknown);
   if (status?.settings === undefined) return;
-  if (status.image === '') return session.note('The proxy is not updated, because the leader runs an older swarmd.');
+  if (status.image === '')
+    return session.report.note('The proxy is not updated, because the leader runs an older swarmd.');
   const { serviceId, warnings } = await session.proxy.enableProxy({ isUpgrade: true }, session.call);
   session.report.warnOfEach(warnings);
   if (flags.detach !== true) await followService(session, serviceId, { aim: 'forward', timeoutMs });

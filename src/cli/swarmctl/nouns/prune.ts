@@ -55,5 +55,5 @@ async function show(session: Session, name: string, result: PruneResult, { dryRu
     ...(foreign > 0 ? [`  kept ${counted(foreign, 'image')} that only --foreign removes`] : []),
   ];
   if (errors.length === 0 || removed.length + containers > 0) await session.print(lines.join('\n'));
-  for (const error of errors) await session.note(`swarmctl: ${name}: ${oneLine(error)}`);
+  for (const error of errors) await session.report.note(`swarmctl: ${name}: ${oneLine(error)}`);
 }

@@ -69,7 +69,7 @@ async function login(session: Session, [given = '']: readonly string[], flags: L
   const { warnings } = await session.registries.setLogin(request, session.call).catch(explain);
   await session.print(prefix);
   session.report.warnOfEach(warnings);
-  await session.note('Stored. The next pull shows whether the registry accepts it.');
+  await session.report.note('Stored. The next pull shows whether the registry accepts it.');
 }
 
 async function readPassword({ terminal, signal }: Session, { passwordStdin }: LoginFlags): Promise<string> {

@@ -198,13 +198,15 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
   }
   const wait = updateWait(service);
   if (wait !== undefined) {
-    await session.note(oneLine(`note: the update of ${given} ${wait.text}; until it resumes, no task is restarted`));
+    await session.report.note(
+      oneLine(`note: the update of ${given} ${wait.text}; until it resumes, no task is restarted`),
+    );
   }
   await update(session, service.id, { ...flags, force: true, yes: true });
 }
 
 async function warnOfPorts(session: Session, service: Service | undefined): Promise<void> {
-  await session.notes(await portWarnings(session, service?.spec, '--publish-mode host'));
+  await session.report.notes(await portWarnings(session, service?.spec, '--publish-mode host'));
 }
 
 async function update(session: Session, given: string, changes: UpdateFlags): Promise<void> {
@@ -222,7 +224,7 @@ async function update(session: Session, given: string, changes: UpdateFlags): Pr
       return send(session, service, spec, consent, sideEffects(specOf(service), spec, flags, networks));
     },
   );
-  if (outcome === 'unchanged') await session.note(`service ${given}: nothing to change`);
+  if (outcome === 'unchanged') await session.report.note(`service ${given}: nothing to change`);
   else {
     if ((flags.ports ?? flags.publishAdd) !== undefined) await warnOfPorts(session, outcome);
     await finish(session, outcome, 'forward', changes);
@@ -313,7 +315,7 @@ async function list(session: Session, flags: ListFlags): Promise<void> {
   await printServices(session, shown, flags.quiet === true);
   const hidden = services.length - shown.length;
   if (hidden > 0)
-    await session.note(`not listed: ${counted(hidden, 'run')} of cron jobs; see swarmctl service ls --all`);
+    await session.report.note(`not listed: ${counted(hidden, 'run')} of cron jobs; see swarmctl service ls --all`);
 }
 
 async function printServices(session: Session, services: readonly Service[], quiet: boolean): Promise<void> {

@@ -92,7 +92,8 @@ async function forward(session: Session, target: Target, ports: string): Promise
         ? renderJson({ address })
         : `forwarding ${address} to port ${port} of ${target.name}; Ctrl-C ends it\n`,
     );
-  const onFailure = (error: unknown) => session.note(`swarmctl: a connection failed: ${oneLine(errorText(error))}`);
+  const onFailure = (error: unknown) =>
+    session.report.note(`swarmctl: a connection failed: ${oneLine(errorText(error))}`);
   await forwardPort(localPort, { connect, onListening, onFailure }, session.signal);
 }
 

@@ -125,7 +125,7 @@ function addRunCommand(noun: Noun, world: World): void {
       const env = checkedSettings(session, flags);
       const tty = flags.tty ?? (session.terminal.isInputTyped && session.terminal.size !== undefined);
       const { services } = await readServices(session, stack);
-      const report = (event: CommandEvent): Promise<void> => session.note(eventText(COMMAND_TEXTS, event));
+      const report = (event: CommandEvent): Promise<void> => session.report.note(eventText(COMMAND_TEXTS, event));
       const names = services.map(nameOf).sort();
       const isDeployed = names.includes(`${stack}_${swarmName(name)}`) || names.includes(name);
       const wanted = { ...flags, stack, name, deployed: services };

@@ -165,7 +165,7 @@ async function given(session: Session, words: readonly string[], file: string): 
   const pairs = words.map((word) => cutAt(word, '='));
   if (words.every((word) => word.includes('='))) return pairs.map(([name, value]) => variableOf(file, name, value));
   if (words.length > 1) throw new UsageError('write NAME=value, or one NAME alone with its value on standard input');
-  if (session.terminal.isInputTyped) await session.note('type the value, and then Enter and Ctrl-D');
+  if (session.terminal.isInputTyped) await session.report.note('type the value, and then Enter and Ctrl-D');
   const value = valueIn(await session.terminal.readInput(VARIABLES_BYTES_MAX));
   if (value === '') throw invalid('standard input is empty, so nothing was stored: for an empty value, write NAME=');
   return words.map((name) => variableOf(file, name, value));

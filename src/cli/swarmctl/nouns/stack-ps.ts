@@ -56,7 +56,8 @@ export async function listTasks(session: Session, stack: string, all: readonly S
   }
   await session.print(session.table(COLUMNS, rows));
   const command = `swarmctl stack ps ${shellWord(stack)} --all`;
-  if (hiddenRuns > 0) await session.note(`not listed: ${counted(hiddenRuns, 'run')} of cron jobs; see ${command}`);
+  if (hiddenRuns > 0)
+    await session.report.note(`not listed: ${counted(hiddenRuns, 'run')} of cron jobs; see ${command}`);
 }
 
 /** The tasks that should run. Where none does, also the one that ended last, which tells why. */

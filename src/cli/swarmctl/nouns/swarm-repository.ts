@@ -45,7 +45,7 @@ export async function useRepository(session: Session, files: BackupFiles, flags:
   }
   if (off === true) {
     await session.swarmBackups.removeRepository({}, session.stream).catch(older);
-    return session.note('The swarm no longer backs itself up. The repository keeps what it has.');
+    return session.report.note('The swarm no longer backs itself up. The repository keeps what it has.');
   }
   if (check === true) return checkAll(session);
   if (isSetting) await setRepository(session, files, flags);
@@ -72,7 +72,7 @@ async function setRepository(session: Session, files: BackupFiles, flags: Reposi
   const keys = to === undefined ? '' : await readKeys(session, to);
   if (recoveryFile !== undefined) await checkWritable(session, files, recoveryFile);
   const set = await session.swarmBackups.setRepository({ keys, schedule, image }, session.stream).catch(older);
-  await session.note(`The swarm backs itself up after each change, and at "${set.schedule}" (UTC).`);
+  await session.report.note(`The swarm backs itself up after each change, and at "${set.schedule}" (UTC).`);
   if (recoveryFile === undefined) return;
   const text = new TextEncoder().encode(recoveryText(keys, set));
   await files.disk.writeFileAtomic(files.absolute(recoveryFile), text, 0o600).catch((error: unknown) => {
@@ -80,7 +80,7 @@ async function setRepository(session: Session, files: BackupFiles, flags: Reposi
       `cannot write ${recoveryFile} (${errorText(error)}): repeat the command with another --recovery-file`,
     );
   });
-  await session.note(
+  await session.report.note(
     `Volumes with a backup label use this repository too, unless their project has a restic.env.\n` +
       `Keep ${recoveryFile} in a safe place outside the swarm and outside your projects. Anyone who has it can read all secrets and data.\n` +
       `Without it, nothing can be restored. After the loss of all servers, run:\n` +

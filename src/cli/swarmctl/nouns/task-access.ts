@@ -54,7 +54,7 @@ export function addAccessCommands(noun: Noun): void {
     async (session, [given = ''], { stdin }) => {
       const task = await resolveTask(session, given);
       const exitCode = await attach(session, task, { stdio: session.terminal, sendsInput: stdin }, ({ takesInput }) =>
-        session.note(`attached to ${given}${takesInput ? '' : ', without input'}; Ctrl-C detaches`),
+        session.report.note(`attached to ${given}${takesInput ? '' : ', without input'}; Ctrl-C detaches`),
       );
       exitWith(exitCode);
     },

@@ -50,7 +50,7 @@ export async function copy(
     report: (event) =>
       event.kind === 'transfer'
         ? showBytes?.(event)
-        : session.note(`skipped ${oneLine(event.path)}: it is not a file, folder or link`),
+        : session.report.note(`skipped ${oneLine(event.path)}: it is not a file, folder or link`),
   };
   if (from.task === undefined) {
     if (from.path !== '-') {

@@ -133,7 +133,8 @@ async function certify(
   const change = await writeUserFiles({ disk: files.disk, directory, name }, call).catch(explainNoUsers);
   await report(session, name, change);
   const [address] = change.addresses;
-  if (address === undefined) await session.note('No manager serves users yet: start swarmd with --listen-users :2376');
+  if (address === undefined)
+    await session.report.note('No manager serves users yet: start swarmd with --listen-users :2376');
   const host = shellWord(`tcp://${address ?? 'MANAGER:2376'}`);
   await session.report.result('', {
     next: [

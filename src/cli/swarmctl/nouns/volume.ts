@@ -194,7 +194,7 @@ async function list(session: Session, quiet: boolean): Promise<void> {
   };
   await session.printList({ schema: VolumeSchema, objects, columns: COLUMNS, rows }, quiet);
   if (objects.length === 0 && !quiet && !session.flags.json) {
-    await session.note('this lists only CSI volumes; for the volumes of your stacks, run: swarmctl data ls');
+    await session.report.note('this lists only CSI volumes; for the volumes of your stacks, run: swarmctl data ls');
   }
 }
 
@@ -235,7 +235,7 @@ async function changeVolume(session: Session, given: string, change: (spec: Volu
   const present = volume.spec ?? create(VolumeSpecSchema);
   const spec = change(present);
   if (equals(VolumeSpecSchema, present, spec)) {
-    await session.note(`volume ${given}: nothing to change`);
+    await session.report.note(`volume ${given}: nothing to change`);
     return;
   }
   await session.control.updateVolume({ volumeId: volume.id, volumeVersion: volume.meta?.version, spec }, session.call);

@@ -95,7 +95,7 @@ async function watch(session: Session, _args: readonly string[], flags: WatchFla
     }
   } catch (error) {
     const isGone = isSwarmError(error, Code.OUT_OF_RANGE);
-    if (last !== undefined && !isGone) await session.note(`to continue: swarmctl watch --resume-from ${last}`);
+    if (last !== undefined && !isGone) await session.report.note(`to continue: swarmctl watch --resume-from ${last}`);
     throw error;
   }
 }

@@ -50,7 +50,8 @@ export async function conflictsCommand(session: Session, stack: string, flags: C
   }
   const services = [...new Set(taken.flatMap(({ folder }) => folder.services))];
   const restart = commandLine([...argv`swarmctl service restart`, ...services]);
-  if (services.length > 0) await session.note(`note: if the services read it only at their start, run ${restart}`);
+  if (services.length > 0)
+    await session.report.note(`note: if the services read it only at their start, run ${restart}`);
 }
 
 function list(session: Session, conflicts: readonly Conflict[]): Promise<void> {

@@ -16,6 +16,6 @@ export async function importedVariables(
   const compose = await ComposeCli.open(toolchain, { ...wanted, profile: ['*'] });
   const remarks = new Remarks();
   const variables = await localVariables({ ...toolchain, compose }, wanted, remarks);
-  await session.notes(remarks.notes.map((text) => `note: ${text}`));
+  await session.report.notes(remarks.notes.map((text) => `note: ${text}`));
   return variables;
 }

@@ -19,6 +19,7 @@ import type { ShownStep } from '../../../features/deployments/client/plan-view.j
 import { itemName } from '../../../features/deployments/manager/index.js';
 import type { Session } from '../session.js';
 import { showPlan } from './show-plan.js';
+import { noteWriter } from './submit.js';
 
 interface FilesToPlan {
   readonly stack: string;
@@ -34,7 +35,7 @@ export async function planFiles(
   world: StackFileDeps,
 ): Promise<void> {
   const flags = files.flatMap((file) => ['--compose-file', file]);
-  const { items, messages } = await readStackFile(session, { stack, flags }, world, session);
+  const { items, messages } = await readStackFile(session, { stack, flags }, world, noteWriter(session));
   const copy = storeOf(session, await stackSurroundings(session, stack));
   const ignored = copy.view((tx) => planStoredNetworks(tx, stack, items));
   const sent = items.filter((item) => item.object.case !== 'network' || !ignored.has(itemName(item)));

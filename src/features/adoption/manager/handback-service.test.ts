@@ -42,7 +42,7 @@ let delivered: string[];
 let outdated: string[];
 let volumesOn: Record<string, string[] | undefined>;
 let beforeDelivery: (volume: string) => Promise<unknown>;
-let claim: () => Disposable;
+let lock: () => Disposable;
 
 beforeEach(async () => {
   store = new MemoryStore({}, { clock });
@@ -50,7 +50,7 @@ beforeEach(async () => {
   outdated = [];
   volumesOn = { w1: [FIRST, SECOND], w2: [] };
   beforeDelivery = async () => {};
-  claim = () => ({ [Symbol.dispose]: () => {} });
+  lock = () => ({ [Symbol.dispose]: () => {} });
   await store.update((tx) => {
     for (const id of ['w1', 'w2']) {
       const description = { hostname: id, engine: { labels: abilityLabels([SINCE_0_14]) } };
@@ -91,7 +91,7 @@ function addService(stack: string): Promise<unknown> {
 
 function handbacks() {
   const deps = { store, clock, log: SILENT_LOGGER, obstacleOn: () => undefined, lastBackups: () => () => undefined };
-  const parts = { deps, claims: { claim }, copies: { find: async () => ({ copies: [] }) } };
+  const parts = { deps, locks: { lock }, copies: { find: async () => ({ copies: [] }) } };
   const service = handbackService(parts as unknown as Parameters<typeof handbackService>[0]);
   return createClient(Handbacks, new LocalChannel([service], () => MANAGER, { clock }));
 }
@@ -116,10 +116,10 @@ it.each<[string, () => unknown]>([
     () => store.update((tx) => takeovers.put(tx, random, create(TakeoverSchema, { request: { project: PROJECT } }))),
   ],
   [
-    'claimed by a restore',
+    'locked by a restore',
     () => {
-      claim = () => {
-        throw refusal('claimed by a restore');
+      lock = () => {
+        throw refusal('locked by a restore');
       };
     },
   ],

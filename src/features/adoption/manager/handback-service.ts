@@ -80,7 +80,7 @@ async function askNodesAndPlan(stack: string, { deps }: SharedData, signal: Abor
 async function finish(request: FinishHandbackRequest, data: SharedData, signal: AbortSignal) {
   const { stack, placeholders, delivered } = request;
   const { store, log } = data.deps;
-  using _ = data.claims.claim(store.view((tx) => recordsOfStack(tx, stack)).map(({ volume }) => volume));
+  using _ = data.locks.lock(store.view((tx) => recordsOfStack(tx, stack)).map(({ volume }) => volume));
   const { plan, answers } = await askNodesAndPlan(stack, data, signal);
   if (plan.refusals.length > 0) throw refusal(plan.refusals.join('; '));
   if (plan.moves.length > 0) throw refusal(`some volumes are not on ${plan.hostname} yet`);

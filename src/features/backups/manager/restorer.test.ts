@@ -10,7 +10,7 @@ import {
   TaskState,
   Mount_Type,
 } from '../../../api/index.js';
-import { VolumeClaims } from '../../data/manager/claims.js';
+import { VolumeLocks } from '../../data/manager/volume-locks.js';
 import { CopyFinder } from '../../data/manager/copy-finder.js';
 import { FakeNodes } from '../../data/manager/nodes.test-helper.js';
 import { Replacer } from '../../data/manager/replacer.js';
@@ -29,7 +29,7 @@ async function carry(nodes: FakeNodes, change: object = {}, volume: object = {})
   await nodes.record();
   await store.update((tx) => putRestore(tx, random, restore));
   const life = new AbortController();
-  const replacer = new Replacer(deps, new VolumeClaims(), new CopyFinder(deps));
+  const replacer = new Replacer(deps, new VolumeLocks(), new CopyFinder(deps));
   const running = new Restorer({ ...deps, replacer } as unknown as RestoreDeps).run(life.signal);
   onTestFinished(async () => {
     life.abort();

@@ -3,7 +3,7 @@ import { findImage } from '../../images/client/push.js';
 import { imageArchitectures } from '../../images/model/image-fingerprint.js';
 import { isBuiltForThisMachine, type BuiltImages } from '../model/builds.js';
 import { deployedAs, type DeployTarget } from '../model/placement.js';
-import { isGlobal, membersOf, replicasOf, type NamedService, type Project } from '../model/project.js';
+import { isGlobal, namedServicesOf, replicasOf, type NamedService, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 
@@ -30,16 +30,20 @@ export async function builtArchitecturesOf(
     ...new Set(deployTarget.nodes.flatMap(({ description }) => description?.platform?.architecture ?? [])),
   ];
   const found = new Map<string, string>();
-  for (const member of membersOf(project)) {
-    const { architectures } = built.get(member.name) ?? {};
+  for (const namedService of namedServicesOf(project)) {
+    const { architectures } = built.get(namedService.name) ?? {};
     if (architectures === undefined) continue;
     const fits = (node: string): boolean => architectures.some((one) => runsArchitecture(node, one));
-    if (!fits(deployTarget.architecture) && (await runsAlready(deps, member, deployTarget, architectures))) continue;
-    found.set(member.name, fits(deployTarget.architecture) ? deployTarget.architecture : (architectures[0] ?? ''));
-    if (fits(deployTarget.architecture) || nodeArchitectures.some(fits) || waitsForNodes(member)) continue;
-    const variable = isBuiltForThisMachine(member) ? await deps.compose.variable(PLATFORM_VARIABLE) : '';
+    if (!fits(deployTarget.architecture) && (await runsAlready(deps, namedService, deployTarget, architectures)))
+      continue;
+    found.set(
+      namedService.name,
+      fits(deployTarget.architecture) ? deployTarget.architecture : (architectures[0] ?? ''),
+    );
+    if (fits(deployTarget.architecture) || nodeArchitectures.some(fits) || waitsForNodes(namedService)) continue;
+    const variable = isBuiltForThisMachine(namedService) ? await deps.compose.variable(PLATFORM_VARIABLE) : '';
     const mismatch = `its image is for ${architectures.join(' and ')}, and the nodes are ${nodeArchitectures.sort().join(' and ')}`;
-    remarks.refuse(`services.${member.name}`, `${mismatch}: ${remedyFor(member, variable)}`);
+    remarks.refuse(`services.${namedService.name}`, `${mismatch}: ${remedyFor(namedService, variable)}`);
   }
   return found;
 }
@@ -48,8 +52,10 @@ export async function builtArchitecturesOf(
  * Whether the service may be deployed although no node can run its image yet. That is so if the Compose file names the
  * platform on purpose, and the service is global or has 0 replicas.
  */
-function waitsForNodes(member: NamedService): boolean {
-  return !isBuiltForThisMachine(member) && (isGlobal(member.service) || replicasOf(member.service) === 0);
+function waitsForNodes(namedService: NamedService): boolean {
+  return (
+    !isBuiltForThisMachine(namedService) && (isGlobal(namedService.service) || replicasOf(namedService.service) === 0)
+  );
 }
 
 function remedyFor({ service }: NamedService, variable: string): string {
@@ -65,11 +71,11 @@ function remedyFor({ service }: NamedService, variable: string): string {
  */
 async function runsAlready(
   { connection, engine }: Pick<ProjectDeps, 'connection' | 'engine'>,
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
   architectures: readonly string[],
 ): Promise<boolean> {
-  const id = deployedAs(member, deployTarget)?.id;
+  const id = deployedAs(namedService, deployTarget)?.id;
   if (id === undefined) return false;
   const { tasks } = await connection.control.listTasks({ filters: { serviceIds: [id] } }, connection.call);
   const task = tasks.find((one) => taskState(one) === TaskState.RUNNING && one.desiredState === TaskState.RUNNING);

@@ -34,7 +34,7 @@ import { isSpread, type TasksOf } from '../model/placement.js';
 import {
   isGlobal,
   mapValues,
-  membersOf,
+  namedServicesOf,
   replicasOf,
   type Declared,
   type NamedService,
@@ -157,7 +157,7 @@ interface Candidate {
 type SharedSettings = Omit<JobSettings, 'host' | 'path' | 'volume' | 'turn'>;
 
 function usersOf({ project, key }: Candidate): readonly NamedService[] {
-  return membersOf(project).filter(({ service }) =>
+  return namedServicesOf(project).filter(({ service }) =>
     service.volumes?.some(({ type, source }) => type === 'volume' && source === key),
   );
 }

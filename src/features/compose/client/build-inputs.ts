@@ -89,8 +89,8 @@ export class BuildInputs {
   readonly #runId: string;
   readonly #flags: BuildFlags;
   readonly #bases = new Map<string, Promise<ImageInspect | undefined>>();
-  /** Each context that was hashed. The text `stamp` summarises the sizes and times that its files had then. */
-  readonly #hashed: { readonly context: BuildContext; readonly stamp: string }[] = [];
+  /** Each context that was hashed. The text `fileState` summarises the sizes and times that its files had then. */
+  readonly #hashed: { readonly context: BuildContext; readonly fileState: string }[] = [];
   readonly #whyUnknown = new Map<string, string>();
   #defaultPlatform: Promise<string> | undefined;
 
@@ -137,7 +137,9 @@ export class BuildInputs {
    * discard the hashes.
    */
   haveFilesChanged(): boolean {
-    return this.#hashed.some(({ context, stamp }) => stampOf(contextFiles(this.#deps.docker, context)) !== stamp);
+    return this.#hashed.some(
+      ({ context, fileState }) => fileStateOf(contextFiles(this.#deps.docker, context)) !== fileState,
+    );
   }
 
   /**
@@ -229,7 +231,7 @@ export class BuildInputs {
     const { docker, connection } = this.#deps;
     const files = contextFiles(docker, context);
     if (files === undefined) return undefined;
-    this.#hashed.push({ context, stamp: stampOf(files) });
+    this.#hashed.push({ context, fileState: fileStateOf(files) });
     const hash = createHash('sha256');
     const pace = new Pace(connection.clock, connection.signal);
     for (const file of files) {
@@ -304,7 +306,7 @@ function contentOf(file: LocalFile): Uint8Array | undefined {
  * Summarises the paths, modes, sizes and times of files, to detect edits. A folder's time is left out, because files
  * that `.dockerignore` excludes change it too.
  */
-function stampOf(files: readonly LocalFile[] | undefined): string {
+function fileStateOf(files: readonly LocalFile[] | undefined): string {
   const facts = files?.map(({ path, kind, mode, size, changedMs }) => [
     path,
     mode,

@@ -33,7 +33,7 @@ import { describeProject } from '../model/found-projects.js';
 import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
-import { membersOf } from '../model/project.js';
+import { namedServicesOf } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { stackText, withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
@@ -369,7 +369,7 @@ function withLosses(steps: PlannedStep[], found: readonly DataLoss[]): PlannedSt
 }
 
 function viewOf({ project, spared, flags, folders, opened, file }: TranslatedProject): PlanView {
-  const named = membersOf(opened.project).filter(({ name }) => name in file.services);
+  const named = namedServicesOf(opened.project).filter(({ name }) => name in file.services);
   const files = folders.checkout.changes(flags.services?.length ? named.flatMap(hostPathsOf) : undefined);
   return { showValues: flags.showValues, spared, adapt: projectSteps(project), files };
 }

@@ -9,7 +9,7 @@ import { plainName, referenceIn } from '../../images/model/image-names.js';
 import { TAG_DIGITS } from '../../images/model/stack-image.js';
 import { isDatabase, runningDigest, type MatchedContainer } from '../model/adoption.js';
 import type { Images } from '../model/builds.js';
-import { membersOf } from '../model/project.js';
+import { namedServicesOf } from '../model/project.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { dockerCommandError } from './environment-checks.js';
 import type { Prepared } from './prepare.js';
@@ -53,7 +53,7 @@ export class ImageFinder {
     this.#nodeId = deployTarget.nodeId;
     this.#matches = opened.takeover?.matches ?? [];
     this.#built = new Set([...options.built.values()].map(plainName));
-    const alwaysPulled = membersOf(project).filter(
+    const alwaysPulled = namedServicesOf(project).filter(
       ({ name, service: { image = '', pull_policy = '' } }) =>
         !options.built.has(name) && !image.includes('@') && ALWAYS_PULL_POLICY.test(pull_policy),
     );

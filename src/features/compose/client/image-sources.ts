@@ -6,7 +6,7 @@ import { isImageOf, plainName, referenceIn } from '../../images/model/image-name
 import { repositoryOf, withCopied } from '../model/builds.js';
 import { hasComposeDefaults, managersHave } from '../model/defaults.js';
 import { deployedImage, type DeployTarget } from '../model/placement.js';
-import { mapValues, membersOf, type NamedService, type Project } from '../model/project.js';
+import { mapValues, namedServicesOf, type NamedService, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import type { Toolchain } from './deps.js';
 
@@ -23,11 +23,15 @@ export async function withImageSources(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Project> {
-  const builders = membersOf(project).filter(({ service }) => service.build !== undefined && service.image);
+  const builders = namedServicesOf(project).filter(({ service }) => service.build !== undefined && service.image);
   const byImage = [...Map.groupBy(builders, ({ service }) => plainName(service.image ?? ''))];
-  const sources = await Promise.all(byImage.map(([image, members]) => sourceOf(deps, image, members, deployTarget)));
+  const sources = await Promise.all(
+    byImage.map(([image, namedServices]) => sourceOf(deps, image, namedServices, deployTarget)),
+  );
   const namesWith = (...wanted: readonly Source[]): readonly string[] =>
-    byImage.flatMap(([, members], at) => (wanted.includes(sources[at]) ? members.map(({ name }) => name) : []));
+    byImage.flatMap(([, namedServices], at) =>
+      wanted.includes(sources[at]) ? namedServices.map(({ name }) => name) : [],
+    );
   for (const name of namesWith('published')) {
     const text = 'its registry has an image of this name, so the build is copied to the nodes and not pushed';
     const remedy = 'set pull_policy: missing to run that image, or pull_policy: build to push';
@@ -52,29 +56,29 @@ export async function withImageSources(
 type Source = 'pulled' | 'copied' | 'published' | undefined;
 
 /**
- * Decides the source of one image for the services (`members`) that build it. `pull_policy` decides first. After that,
+ * Decides the source of one image for the services that build it. `pull_policy` decides first. After that,
  * deployed services keep getting the image as they did in the last deployment, and only otherwise is it `published`.
  */
 async function sourceOf(
   deps: Toolchain,
   image: string,
-  members: readonly NamedService[],
+  namedServices: readonly NamedService[],
   deployTarget: DeployTarget,
 ): Promise<Source> {
-  const [first] = members;
+  const [first] = namedServices;
   if (first === undefined || referenceIn(image) === undefined) return undefined;
-  const policies = members.map(({ service }) => service.pull_policy ?? '');
+  const policies = namedServices.map(({ service }) => service.pull_policy ?? '');
   if (policies.includes('build')) return undefined;
   // The image's repository in a normal build, and its repository if the build is copied to the nodes.
   const usual = repositoryOf(first);
   const copied = repositoryOf(first, true);
   const having = (repository: string): readonly NamedService[] =>
-    members.filter((one) => deployedImage(one, deployTarget).startsWith(`${repository}:`) && !isPulled(one));
+    namedServices.filter((one) => deployedImage(one, deployTarget).startsWith(`${repository}:`) && !isPulled(one));
   const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, deployTarget), image);
   // A service that was deployed with a built image, and lacks the Compose defaults, does not change to a pulled image.
   const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, deployTarget));
   const mayPull = policies.some((policy) => PULLING_POLICY.test(policy)) && !staysBuilt;
-  if (mayPull && (members.some(isPulled) || (await isInRegistry(deps, image)))) return 'pulled';
+  if (mayPull && (namedServices.some(isPulled) || (await isInRegistry(deps, image)))) return 'pulled';
   if (isSwarmImage(usual) || having(usual).length > 0) return undefined;
   if (having(copied).length > 0) return 'copied';
   return !mayPull && canCopy(deps, deployTarget) && (await isInRegistry(deps, image)) ? 'published' : undefined;

@@ -14,7 +14,7 @@ import { deployedAs, deployedContainer, isConstrained, isSpread, type DeployTarg
 import {
   isGlobal,
   isJob,
-  membersOf,
+  namedServicesOf,
   replicasOf,
   type Declared,
   type NamedService,
@@ -47,23 +47,26 @@ export async function withImageVolumes(
 ): Promise<Project> {
   const volumes: Record<string, Declared> = { ...project.volumes };
   const services = { ...project.services };
-  const members = membersOf(project).filter((member) => !isJob(member));
+  const namedServices = namedServicesOf(project).filter((namedService) => !isJob(namedService));
   const localImageOf = localImages(deps, project);
   const declared = await Promise.all(
-    members.map(async (member) => declaredFor(deps, member, deployTarget, await localImageOf(member))),
+    namedServices.map(async (namedService) =>
+      declaredFor(deps, namedService, deployTarget, await localImageOf(namedService)),
+    ),
   );
-  for (const [at, member] of members.entries()) {
-    const { name, service } = member;
-    const earlier = namedEarlier(member, deployTarget);
+  for (const [at, namedService] of namedServices.entries()) {
+    const { name, service } = namedService;
+    const earlier = namedEarlier(namedService, deployTarget);
     const mounts = [...(service.volumes ?? [])];
     const targets = [...new Set([...(declared[at] ?? []), ...earlier.keys()])].filter(
-      (path) => !isMounted(member, path),
+      (path) => !isMounted(namedService, path),
     );
     for (const target of targets.sort()) {
-      if (!earlier.has(target) && isLeftToSwarm(member, target, deployTarget)) continue;
+      if (!earlier.has(target) && isLeftToSwarm(namedService, target, deployTarget)) continue;
       const key = volumeKeyFor(name, target, volumes);
-      const volume = earlier.get(target) ?? (getsNamedVolumes(member, deployTarget) ? `${project.name}_${key}` : '');
-      if (volume === '' || !isSingle(member)) {
+      const volume =
+        earlier.get(target) ?? (getsNamedVolumes(namedService, deployTarget) ? `${project.name}_${key}` : '');
+      if (volume === '' || !isSingle(namedService)) {
         const remedy = 'to keep files there, mount a named volume, and copy the current ones with swarmctl task cp';
         remarks.note('empty-volume', `services.${name}.image`, 'each new task gets an empty', {
           about: target,
@@ -76,7 +79,11 @@ export async function withImageVolumes(
     }
     const deploy = { ...service.deploy, labels: { [DATA_KEEP_LABEL]: 'true', ...service.deploy?.labels } };
     const hasUnnamed = targets.some((target) => !earlier.has(target));
-    services[name] = { ...service, volumes: mounts, ...(needsLabel(member, deployTarget, hasUnnamed) && { deploy }) };
+    services[name] = {
+      ...service,
+      volumes: mounts,
+      ...(needsLabel(namedService, deployTarget, hasUnnamed) && { deploy }),
+    };
   }
   return { ...project, services, volumes };
 }
@@ -92,15 +99,18 @@ export async function pullNewImages(
   project: Project,
   deployTarget: DeployTarget,
 ): Promise<boolean> {
-  const newServices = membersOf(project).filter((member) => !isJob(member) && getsNamedVolumes(member, deployTarget));
+  const newServices = namedServicesOf(project).filter(
+    (namedService) => !isJob(namedService) && getsNamedVolumes(namedService, deployTarget),
+  );
   const availability = deployTarget.nodes.find(({ id }) => id === deployTarget.nodeId)?.spec?.availability;
   const localImageOf = localImages(deps, project);
   const mayLeaveOut = allNodesReport(deployTarget);
   const pulled = new Set<string>();
-  for (const member of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : newServices) {
-    const { image } = member.service;
-    if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(member))) continue;
-    if (deps.services?.includes(member.name) === false || (await localImageOf(member)) !== undefined) continue;
+  for (const namedService of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : newServices) {
+    const { image } = namedService.service;
+    if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(namedService))) continue;
+    if (deps.services?.includes(namedService.name) === false || (await localImageOf(namedService)) !== undefined)
+      continue;
     pulled.add(image);
     await deps.report({ kind: 'pulling', image });
     await deps.docker.run(['pull', '--quiet', '--', image], {}, deps.connection.signal);
@@ -113,9 +123,9 @@ export async function pullNewImages(
  * Whether the `VOLUME`s of the service's image may become named volumes. That needs a new service with at most one
  * task.
  */
-function getsNamedVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
+function getsNamedVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
   const hasOlderLeader = olderLeaderAmong(deployTarget.nodes) !== undefined;
-  return deployedAs(member, deployTarget) === undefined && mayKeep(member) && !hasOlderLeader;
+  return deployedAs(namedService, deployTarget) === undefined && mayKeep(namedService) && !hasOlderLeader;
 }
 
 /**
@@ -123,21 +133,21 @@ function getsNamedVolumes(member: NamedService, deployTarget: DeployTarget): boo
  * would hide the files that a removed service has left in the anonymous volume. It would also not keep a spread service
  * on the node with its files.
  */
-function isLeftToSwarm(member: NamedService, target: string, deployTarget: DeployTarget): boolean {
-  if (!mayKeep(member)) return false;
-  const service = `${member.project.name}_${member.name}`;
+function isLeftToSwarm(namedService: NamedService, target: string, deployTarget: DeployTarget): boolean {
+  if (!mayKeep(namedService)) return false;
+  const service = `${namedService.project.name}_${namedService.name}`;
   if (deployTarget.records.some(({ keptFor }) => keptFor?.service === service && keptFor.target === target))
     return true;
-  return allNodesReport(deployTarget) && (!getsNamedVolumes(member, deployTarget) || isSpread(member));
+  return allNodesReport(deployTarget) && (!getsNamedVolumes(namedService, deployTarget) || isSpread(namedService));
 }
 
 /**
  * Whether the service needs `DATA_KEEP_LABEL`, with which the leader passes anonymous volumes on from task to task. A
  * service with the Compose defaults gets that without the label.
  */
-function needsLabel(member: NamedService, deployTarget: DeployTarget, hasUnnamed: boolean): boolean {
-  if (hasComposeDefaults(member, deployTarget) || !isSingle(member)) return false;
-  const hasLabel = deployedAs(member, deployTarget)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
+function needsLabel(namedService: NamedService, deployTarget: DeployTarget, hasUnnamed: boolean): boolean {
+  if (hasComposeDefaults(namedService, deployTarget) || !isSingle(namedService)) return false;
+  const hasLabel = deployedAs(namedService, deployTarget)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
   return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, deployTarget));
 }
 
@@ -150,9 +160,9 @@ function allNodesReport({ nodes }: DeployTarget): boolean {
 }
 
 /** Whether the service has at most one task, and has not opted out of keeping anonymous volumes. */
-function mayKeep(member: NamedService): boolean {
-  const value = member.service.deploy?.labels?.[DATA_KEEP_LABEL] ?? 'true';
-  return isSingle(member) && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
+function mayKeep(namedService: NamedService): boolean {
+  const value = namedService.service.deploy?.labels?.[DATA_KEEP_LABEL] ?? 'true';
+  return isSingle(namedService) && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
 }
 
 function isSingle({ service }: NamedService): boolean {
@@ -165,8 +175,8 @@ function isMounted({ service }: NamedService, target: string): boolean {
 }
 
 /** The names that an earlier deployment gave to the image's volumes, by mount path. */
-function namedEarlier(member: NamedService, deployTarget: DeployTarget): ReadonlyMap<string, string> {
-  const mounts = deployedContainer(member, deployTarget)?.mounts ?? [];
+function namedEarlier(namedService: NamedService, deployTarget: DeployTarget): ReadonlyMap<string, string> {
+  const mounts = deployedContainer(namedService, deployTarget)?.mounts ?? [];
   const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
   return new Map(named.map(({ target, source }) => [target, source]));
 }
@@ -177,11 +187,11 @@ function namedEarlier(member: NamedService, deployTarget: DeployTarget): Readonl
  */
 async function declaredFor(
   deps: ImageVolumeDeps,
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
   local?: Inspected,
 ): Promise<readonly string[]> {
-  const id = deployedAs(member, deployTarget)?.id;
+  const id = deployedAs(namedService, deployTarget)?.id;
   const found = local ?? (id === undefined ? undefined : await containerOf(deps.connection, id));
   return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
 }

@@ -209,8 +209,8 @@ async function openForTakeover(
  * or else whether the image's name means another image there.
  */
 async function withRegistrysImage(deps: ProjectDeps, matched: MatchedContainer): Promise<MatchedContainer> {
-  const { member, details } = matched;
-  if (member.service.build !== undefined || runningDigest(details) !== undefined) return matched;
+  const { namedService, details } = matched;
+  if (namedService.service.build !== undefined || runningDigest(details) !== undefined) return matched;
   // The containerd image store lists no digest for an image that has lost its tag. In that store the image's id is its
   // digest, so the registry is asked for the id.
   const byDigest = `${withoutTag(details.image)}@${details.imageId}`;

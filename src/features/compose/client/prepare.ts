@@ -11,7 +11,7 @@ import { checkNameLengths } from '../model/name-lengths.js';
 import { withNamedServices } from '../model/named-services.js';
 import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
-import { membersOf, type Project } from '../model/project.js';
+import { namedServicesOf, type Project } from '../model/project.js';
 import { Remarks, type LeftVolume, type Note } from '../model/remarks.js';
 import type { StackFile } from '../model/stack-file.js';
 import { stackItems } from '../model/stack-items.js';
@@ -147,8 +147,8 @@ function missingDirectories(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): string[] {
-  const local = membersOf(project).filter(
-    (member) => pinnedNodeOf(member, deployTarget)?.nodeId === deployTarget.nodeId,
+  const local = namedServicesOf(project).filter(
+    (namedService) => pinnedNodeOf(namedService, deployTarget)?.nodeId === deployTarget.nodeId,
   );
   return local.flatMap(({ name, service }) =>
     (service.volumes ?? []).flatMap(({ type, source = '', bind }, at) => {
@@ -179,7 +179,7 @@ export async function completeProject(
   const read = await withImageSources(deps, written, deployTarget, remarks);
   if (machine.environment['SUDO_USER'] !== undefined) await checkHiddenVariables(compose, read, deployTarget, remarks);
   return withNamedVolumes(
-    withBuildersFirst(read, (member) => deployedImage(member, deployTarget)),
+    withBuildersFirst(read, (namedService) => deployedImage(namedService, deployTarget)),
     remarks,
   );
 }

@@ -6,7 +6,7 @@ import { newPortUses } from '../../inventory/model/port-uses.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { isWithin } from '../model/mounts.js';
 import { deployedAs, type DeployTarget } from '../model/placement.js';
-import { isJob, membersOf, type Project } from '../model/project.js';
+import { isJob, namedServicesOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
@@ -52,13 +52,13 @@ export async function noteEditedFiles(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
-  const bound = membersOf(project).flatMap((member) => {
-    const serviceId = deployedAs(member, deployTarget)?.id;
-    if (serviceId === undefined || isJob(member)) return [];
-    return (member.service.volumes ?? []).flatMap(({ type, source = '' }, at) => {
+  const bound = namedServicesOf(project).flatMap((namedService) => {
+    const serviceId = deployedAs(namedService, deployTarget)?.id;
+    if (serviceId === undefined || isJob(namedService)) return [];
+    return (namedService.service.volumes ?? []).flatMap(({ type, source = '' }, at) => {
       const file =
         type === 'bind' && isWithin(source, deployTarget.directory) ? docker.filesAt(source, 0)?.[0] : undefined;
-      return file?.path === '' && file.isPlain ? { name: member.name, serviceId, source, at, file } : [];
+      return file?.path === '' && file.isPlain ? { name: namedService.name, serviceId, source, at, file } : [];
     });
   });
   if (bound.length === 0) return;

@@ -11,7 +11,7 @@ import { withLinkedNames } from '../model/linked-folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf, isWithin } from '../model/mounts.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
-import { membersOf, type Project } from '../model/project.js';
+import { namedServicesOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { openCheckout } from './checkout.js';
 import type { ProjectDeps } from './compose-cli.js';
@@ -32,7 +32,7 @@ export async function readFolders(
   remarks: Remarks,
 ): Promise<ProjectFolders> {
   const { connection, machine, docker, compose, isAdmin, mayBindFolders = false } = deps;
-  const paths = membersOf(project).flatMap(hostPathsOf);
+  const paths = namedServicesOf(project).flatMap(hostPathsOf);
   const engine = isAdmin && paths.length > 0 ? await engineFacts(deps) : undefined;
   const hasOuterFolders = knownFolders(project, { deployTarget, engine }).some(({ path }) => /^(\.\.|~)/.test(path));
   const isUnclear =

@@ -4,7 +4,7 @@ import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import type { ShownStep } from '../../deployments/client/plan-view.js';
 import type { Change } from '../../explain/manager/index.js';
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
-import { isJob, membersOf, type Project } from '../model/project.js';
+import { isJob, namedServicesOf, type Project } from '../model/project.js';
 
 const ENVIRONMENT = 'task.container.env';
 const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
@@ -15,7 +15,7 @@ const PAYLOADS = ['task.container.secrets', 'task.container.configs'];
  * change for each of them.
  */
 export function projectSteps(project: Project): (step: ShownStep) => ShownStep {
-  const jobs = membersOf(project)
+  const jobs = namedServicesOf(project)
     .filter(isJob)
     .map(({ name }) => `${project.name}_${name}`);
   return ({ plan, ...step }) => {

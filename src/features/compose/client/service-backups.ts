@@ -3,7 +3,7 @@ import { BACKUP_LABEL, BACKUP_OF_LABEL, seriesOf, serviceNameFor, TURN_SECONDS }
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX } from '../../jobs/manager/index.js';
 import { isWithin } from '../model/mounts.js';
-import { membersOf, type Project, type ProjectService } from '../model/project.js';
+import { namedServicesOf, type Project, type ProjectService } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
 /**
@@ -13,7 +13,7 @@ import type { Remarks } from '../model/remarks.js';
  */
 export function withInheritedBackups(project: Project, remarks: Remarks): Project {
   const services = { ...project.services };
-  for (const { name, service } of membersOf(project)) {
+  for (const { name, service } of namedServicesOf(project)) {
     const mounts = (service.volumes ?? []).toSorted((a, b) => b.target.length - a.target.length);
     const ofImage = mounts.filter(({ source = '' }) => project.volumes?.[source]?.labels?.[IMAGE_VOLUME_LABEL]);
     for (const { source: key = '', target } of ofImage) {
@@ -43,7 +43,7 @@ export function withInheritedBackups(project: Project, remarks: Remarks): Projec
  * one pause of the service, and so capture its volumes in the same state.
  */
 export function noteDifferentSchedules(project: Project, remarks: Remarks): void {
-  for (const { name, service } of membersOf(project)) {
+  for (const { name, service } of namedServicesOf(project)) {
     const written = (service.volumes ?? []).filter(({ read_only }) => read_only !== true);
     const schedules = written.flatMap(({ source = '' }) => jobOf(project, source)?.deploy?.labels?.[CRON_LABEL] ?? []);
     if (new Set(schedules).size < 2) continue;

@@ -15,7 +15,7 @@ import { isPerSlot } from '../../data/model/index.js';
 import type { MatchedContainer } from '../model/adoption.js';
 import { discardedOf, type LargeFiles } from '../model/left-behind.js';
 import { nodePathOf, pinningVolumesOf, projectNodeIdOf } from '../model/placement.js';
-import { membersOf } from '../model/project.js';
+import { namedServicesOf } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { comparisonRequest, takeoverDifferences } from '../model/takeover-differences.js';
 import { checkTroubledContainers } from '../model/troubled-containers.js';
@@ -95,15 +95,16 @@ export async function compareWithCompose(
 export function takeoverObstacles({ project, deployTarget }: Prepared, { steps }: StackPlan): readonly string[] {
   if (deployTarget.takeoverContainers === undefined) return [];
   const projectNodeId = projectNodeIdOf(deployTarget);
-  return membersOf(project).flatMap((member) => {
-    const name = `${project.name}_${member.name}`;
+  return namedServicesOf(project).flatMap((namedService) => {
+    const name = `${project.name}_${namedService.name}`;
     const slots = steps.flatMap((step) => (step.name === name ? (step.plan?.slots ?? []) : []));
     const starts = slots.flatMap(({ start }) => start ?? []);
     const unplaced = starts.find(({ nodeId }) => nodeId === '');
     if (unplaced !== undefined) return `no node can run ${name} (${unplaced.error}): correct that first`;
     // Compose cannot have used the volume of a slot.
-    const pinning = pinningVolumesOf(member, deployTarget).filter((volume) => !isPerSlot(volume.name));
-    const hasFiles = deployTarget.adopted?.services.includes(member.name) && (pinning.length > 0 || nodePathOf(member));
+    const pinning = pinningVolumesOf(namedService, deployTarget).filter((volume) => !isPerSlot(volume.name));
+    const hasFiles =
+      deployTarget.adopted?.services.includes(namedService.name) && (pinning.length > 0 || nodePathOf(namedService));
     if (!hasFiles || starts.length === 0 || starts.some(({ nodeId }) => nodeId === projectNodeId)) return [];
     return `${name} would start on ${starts[0]?.hostname}, but its files are on ${deployTarget.hostnames.get(projectNodeId)}: correct its placement`;
   });

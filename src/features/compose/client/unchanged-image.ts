@@ -52,9 +52,9 @@ export function withInputLabels(
   built: BuiltImages,
 ): StackFile {
   const services = mapValues(file.services, (service, name) => {
-    const member = { name, project, service: project.services[name] ?? {} };
-    const keepsImage = deployedImage(member, deployTarget) === service.image;
-    const labels = keepsImage ? recordedLabels(deployedAs(member, deployTarget)) : labelsOf(built.get(name));
+    const namedService = { name, project, service: project.services[name] ?? {} };
+    const keepsImage = deployedImage(namedService, deployTarget) === service.image;
+    const labels = keepsImage ? recordedLabels(deployedAs(namedService, deployTarget)) : labelsOf(built.get(name));
     if (Object.keys(labels).length === 0) return service;
     return { ...service, deploy: { ...service.deploy, labels: { ...service.deploy.labels, ...labels } } };
   });

@@ -5,7 +5,7 @@ import { leaderTiesVolumesWithOptions } from '../../data/client/older-leader.js'
 import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '../../data/model/index.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { isSpread, type DeployTarget } from '../model/placement.js';
-import { membersOf, replicasOf, type Project } from '../model/project.js';
+import { namedServicesOf, replicasOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
 /**
@@ -20,8 +20,10 @@ export async function unpinnedVolumesOf(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<ReadonlySet<string>> {
-  const uses = membersOf(project).flatMap((member) =>
-    localVolumesOf(member).flatMap((volume) => (volume.driver_opts === undefined ? [] : { ...volume, member })),
+  const uses = namedServicesOf(project).flatMap((namedService) =>
+    localVolumesOf(namedService).flatMap((volume) =>
+      volume.driver_opts === undefined ? [] : { ...volume, namedService },
+    ),
   );
   if (uses.length === 0) return new Set();
   const [{ tasks }, leaderPins] = await Promise.all([
@@ -38,8 +40,8 @@ export async function unpinnedVolumesOf(
     // node.
     const isScratch =
       own.every(({ driver, driver_opts }) => volumeStorage(driver, driver_opts) === 'memory') &&
-      own.reduce((sum, { member }) => sum + replicasOf(member.service), 0) <= 1;
-    const isByDesign = !hasOneName || isScratch || own.some(({ member }) => isSpread(member));
+      own.reduce((sum, { namedService }) => sum + replicasOf(namedService.service), 0) <= 1;
+    const isByDesign = !hasOneName || isScratch || own.some(({ namedService }) => isSpread(namedService));
     if (isByDesign || isScattered || !leaderPins) unpinned.add(name);
     if (isByDesign || !unpinned.has(name)) continue;
     const hostnames = [...nodeIds].map((id) => deployTarget.hostnames.get(id) ?? id).sort();

@@ -3,7 +3,7 @@ import { argv, commandLine, shellWord } from '../../../base/index.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { differing, DOT_ENV, merged, variableOf } from '../../variables/model/variables.js';
 import { deployedContainer, type DeployTarget } from '../model/placement.js';
-import { membersOf, type Project } from '../model/project.js';
+import { namedServicesOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import { swarmName } from '../model/swarm-names.js';
 import type { ComposeCli, ProjectDeps } from './compose-cli.js';
@@ -106,11 +106,11 @@ export async function checkHiddenVariables(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
-  for (const member of membersOf(project)) {
-    const deployed = deployedContainer(member, deployTarget);
-    for (const [name, value] of Object.entries(member.service.environment ?? {})) {
+  for (const namedService of namedServicesOf(project)) {
+    const deployed = deployedContainer(namedService, deployTarget);
+    for (const [name, value] of Object.entries(namedService.service.environment ?? {})) {
       if (value !== null) continue;
-      const key = `services.${member.name}.environment.${name}`;
+      const key = `services.${namedService.name}.environment.${name}`;
       const remedy = `use sudo --preserve-env=${name}, set it in .env, or remove it`;
       const runsWithout = deployed?.env.every((entry) => !entry.startsWith(`${name}=`)) === true;
       const text = `it is not set, and sudo hides the variables of your shell: ${remedy}`;

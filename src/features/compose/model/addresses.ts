@@ -12,19 +12,27 @@ import {
 import { hasComposeDefaults, managersHave } from './defaults.js';
 import type { DeployTarget } from './placement.js';
 import { hasAddress, wantsRelay } from './ports.js';
-import { isGlobal, isJob, membersOf, replicasOf, type Named, type NamedService, type Project } from './project.js';
+import {
+  isGlobal,
+  isJob,
+  namedServicesOf,
+  replicasOf,
+  type Named,
+  type NamedService,
+  type Project,
+} from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The container labels that make the service's names, addresses and ports behave as under Compose. */
 export function addressLabels(
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Named<string | undefined> {
-  const { name, service } = member;
+  const { name, service } = namedService;
   if (service.network_mode !== undefined) return {};
   const { ports = [], labels = {} } = service;
-  const hasDefaults = hasComposeDefaults(member, deployTarget);
+  const hasDefaults = hasComposeDefaults(namedService, deployTarget);
   // A published port asks for the real addresses of its clients, except in a privileged container. Such a container may
   // forward connections by NAT, as Docker in Docker does, and its replies to real client addresses would be lost.
   const wantsClients = service.privileged !== true && ports.some((port) => !hasAddress(port) && port.mode !== 'host');
@@ -36,8 +44,8 @@ export function addressLabels(
   const relayed = ports.filter(wantsRelay).map(({ published, protocol = 'tcp' }) => `${published}/${protocol}`);
   return {
     [ADDRESS_LABEL]:
-      checkedAddresses(member, deployTarget, remarks).join(',') ||
-      (ownsAddress(member, deployTarget) ? ANY_ADDRESS : undefined),
+      checkedAddresses(namedService, deployTarget, remarks).join(',') ||
+      (ownsAddress(namedService, deployTarget) ? ANY_ADDRESS : undefined),
     [CLIENT_IP_LABEL]: hasDefaults && wantsClients ? 'prefer' : undefined,
     [IPV6_LABEL]: hasDefaults && relayed.length > 0 ? [...new Set(relayed)].join() : undefined,
     [LISTEN_LABEL]: hasDefaults && ports.length > 0 ? 'hostname' : undefined,
@@ -49,18 +57,18 @@ export function addressLabels(
  * balancer. That holds for a service with an `ipv4_address`. It also holds for a long-running service with one task and
  * the Compose defaults, unless the service has `endpoint_mode: vip` or `order: start-first`.
  */
-export function ownsAddress(member: NamedService, deployTarget: DeployTarget): boolean {
-  if (writtenAddressesOf(member).length > 0) return true;
-  const { deploy, network_mode } = member.service;
+export function ownsAddress(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  if (writtenAddressesOf(namedService).length > 0) return true;
+  const { deploy, network_mode } = namedService.service;
   const startsFirst = [deploy?.update_config?.order, deploy?.rollback_config?.order].includes('start-first');
   const wantsBalancer = startsFirst || deploy?.endpoint_mode === 'vip';
-  const isServer = hasOneTask(member) && !isJob(member) && network_mode === undefined;
-  return isServer && !wantsBalancer && hasComposeDefaults(member, deployTarget);
+  const isServer = hasOneTask(namedService) && !isJob(namedService) && network_mode === undefined;
+  return isServer && !wantsBalancer && hasComposeDefaults(namedService, deployTarget);
 }
 
 /** The `ipv4_address` of each service that has one in this network. */
 export function fixedAddressesIn(project: Project, network: string): readonly FixedAddress[] {
-  return membersOf(project)
+  return namedServicesOf(project)
     .flatMap(writtenAddressesOf)
     .filter((fixed) => fixed.network === network);
 }
@@ -81,11 +89,11 @@ function hasOneTask({ service }: NamedService): boolean {
   return !isGlobal(service) && replicasOf(service) <= 1 && service.deploy?.labels?.[CRON_LABEL] === undefined;
 }
 
-function checkedAddresses(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
-  return writtenAddressesOf(member).map((fixed) => {
-    const problem = problemOf(fixed, member, deployTarget);
+function checkedAddresses(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
+  return writtenAddressesOf(namedService).map((fixed) => {
+    const problem = problemOf(fixed, namedService, deployTarget);
     if (problem !== undefined)
-      remarks.refuse(`services.${member.name}.networks.${fixed.network}.ipv4_address`, problem);
+      remarks.refuse(`services.${namedService.name}.networks.${fixed.network}.ipv4_address`, problem);
     return fixed.address;
   });
 }
@@ -96,14 +104,15 @@ function checkedAddresses(member: NamedService, deployTarget: DeployTarget, rema
  */
 function problemOf(
   { network, address }: FixedAddress,
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
 ): string | undefined {
-  const { name, project } = member;
+  const { name, project } = namedService;
   if (!managersHave(SINCE_0_11, deployTarget)) {
     return 'a stock or older manager gives no fixed addresses: upgrade or demote it, or remove the address';
   }
-  if (!hasOneTask(member)) return 'an address belongs to one task, and the service has several: remove it, or run one';
+  if (!hasOneTask(namedService))
+    return 'an address belongs to one task, and the service has several: remove it, or run one';
   const others = fixedAddressesIn(project, network).filter((one) => one.address === address && one.service !== name);
   if (others.length > 0) return `${listOf(others.map(({ service }) => service))} has ${address} too: choose another`;
   const { external, ipam } = project.networks?.[network] ?? {};

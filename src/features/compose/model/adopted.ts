@@ -43,12 +43,12 @@ export function withAdopted(given: Project, adopted: AdoptedProject, paths: Chec
   }));
   const project = { ...given, volumes };
   const kept: KeptMount[] = [];
-  const steps: readonly ((member: NamedService) => ProjectService)[] = [
-    (member) => withAnonymousVolumes(member, adopted, volumes),
-    (member) => withNodeFiles(member, adopted, paths, kept),
-    (member) => withAliases(member, adopted),
-    (member) => withRunningImage(member, adopted, paths.deployTarget, remarks),
-    (member) => onProjectNode(member, adopted, paths.deployTarget),
+  const steps: readonly ((namedService: NamedService) => ProjectService)[] = [
+    (namedService) => withAnonymousVolumes(namedService, adopted, volumes),
+    (namedService) => withNodeFiles(namedService, adopted, paths, kept),
+    (namedService) => withAliases(namedService, adopted),
+    (namedService) => withRunningImage(namedService, adopted, paths.deployTarget, remarks),
+    (namedService) => onProjectNode(namedService, adopted, paths.deployTarget),
   ];
   const services = mapValues(given.services, (written, name) =>
     steps.reduce((service, step) => step({ name, service, project }), written),
@@ -152,18 +152,18 @@ function withAliases({ name, service }: NamedService, { aliases }: AdoptedProjec
  * recorded image, because a database may have upgraded its files in the meantime.
  */
 function withRunningImage(
-  member: NamedService,
+  namedService: NamedService,
   { images }: AdoptedProject,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): ProjectService {
-  const { build, pull_policy = '', ...rest } = member.service;
-  const kept = images.find(({ service, written }) => service === member.name && written === (rest.image ?? ''));
+  const { build, pull_policy = '', ...rest } = namedService.service;
+  const kept = images.find(({ service, written }) => service === namedService.name && written === (rest.image ?? ''));
   const policy = build === undefined ? 'always' : 'build';
   const isReleased = pull_policy === policy && deployTarget.takeoverContainers === undefined;
-  if (kept === undefined || isReleased || ![kept.image, ''].includes(deployedImage(member, deployTarget)))
-    return member.service;
-  remarks.note('running-image', `services.${member.name}`, 'keeps the image that it ran under Compose,', {
+  if (kept === undefined || isReleased || ![kept.image, ''].includes(deployedImage(namedService, deployTarget)))
+    return namedService.service;
+  remarks.note('running-image', `services.${namedService.name}`, 'keeps the image that it ran under Compose,', {
     about: kept.image,
     remedy: `to run the file's, change its tag, or deploy once with pull_policy: ${policy} after the takeover`,
   });
@@ -174,20 +174,28 @@ function withRunningImage(
  * Pins a service that was taken over to the project's node, if the service has files there and its `deploy.placement`
  * allows other nodes. Compose ignored that placement, but in a swarm it could move the tasks away from their files.
  */
-function onProjectNode(member: NamedService, adopted: AdoptedProject, deployTarget: DeployTarget): ProjectService {
-  const { name, service } = member;
+function onProjectNode(
+  namedService: NamedService,
+  adopted: AdoptedProject,
+  deployTarget: DeployTarget,
+): ProjectService {
+  const { name, service } = namedService;
   const { deploy } = service;
   const movesWithTask = ({ source = '', read_only, 'x-on-node': isOnNode }: Mount): boolean =>
-    isOnNode !== true && isWithin(source, deployTarget.directory) && (read_only === true || !isSpread(member));
-  const fixed = { ...member, service: { volumes: (service.volumes ?? []).filter((mount) => !movesWithTask(mount)) } };
+    isOnNode !== true && isWithin(source, deployTarget.directory) && (read_only === true || !isSpread(namedService));
+  const fixed = {
+    ...namedService,
+    service: { volumes: (service.volumes ?? []).filter((mount) => !movesWithTask(mount)) },
+  };
   const hasPath = nodePathOf(fixed) !== undefined;
-  const mayLeaveFiles = isSpread(member)
-    ? hasPath || needsPinForVolumes(member, deployTarget)
-    : hasPath && isConstrained(member);
-  if (!mayLeaveFiles || !adopted.services.includes(name) || isGlobal(service) || namesItsNode(member)) return service;
+  const mayLeaveFiles = isSpread(namedService)
+    ? hasPath || needsPinForVolumes(namedService, deployTarget)
+    : hasPath && isConstrained(namedService);
+  if (!mayLeaveFiles || !adopted.services.includes(name) || isGlobal(service) || namesItsNode(namedService))
+    return service;
   // Once the project's node has left the swarm, the volumes may be anywhere, and a new pin could exclude their node.
   const hasVolumesElsewhere = !hasPath && !deployTarget.hostnames.has(adopted.nodeId);
-  const nodeId = hasVolumesElsewhere ? deployedPinOf(member, deployTarget) : projectNodeIdOf(deployTarget);
+  const nodeId = hasVolumesElsewhere ? deployedPinOf(namedService, deployTarget) : projectNodeIdOf(deployTarget);
   if (nodeId === undefined) return service;
   const constraints = [...(deploy?.placement?.constraints ?? []), `node.id==${nodeId}`];
   return { ...service, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
@@ -197,12 +205,12 @@ function onProjectNode(member: NamedService, adopted: AdoptedProject, deployTarg
  * Whether only a pin keeps a spread service with its volumes. Their records do that for a single replica. Several have
  * shared each volume under Compose, and go on doing so until the file asks for more than fit on one node.
  */
-function needsPinForVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
-  const volumes = localVolumesOf(member);
+function needsPinForVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const volumes = localVolumesOf(namedService);
   if (volumes.length === 0) return false;
-  if (!managersHave(SINCE_0_15, deployTarget) || !hasOnlyRecordedVolumes(member, deployTarget)) return true;
-  const replicas = replicasOf(member.service);
+  if (!managersHave(SINCE_0_15, deployTarget) || !hasOnlyRecordedVolumes(namedService, deployTarget)) return true;
+  const replicas = replicasOf(namedService.service);
   if (deployTarget.takeoverContainers !== undefined) return replicas > 1;
-  const limit = member.service.deploy?.placement?.max_replicas_per_node || Infinity;
-  return deployedPinOf(member, deployTarget) !== undefined && replicas <= limit;
+  const limit = namedService.service.deploy?.placement?.max_replicas_per_node || Infinity;
+  return deployedPinOf(namedService, deployTarget) !== undefined && replicas <= limit;
 }

@@ -25,7 +25,7 @@ import { swarmName } from './swarm-names.js';
 
 /** A container that Compose has created, together with the project's service that will replace it in a takeover. */
 export interface MatchedContainer {
-  readonly member: NamedService;
+  readonly namedService: NamedService;
   readonly container: ComposeContainer;
   readonly details: ContainerDetails;
 }
@@ -49,7 +49,8 @@ export function matchContainers(
     if (container === undefined) return [];
     const name = swarmName(container.service);
     const service = project.services[name];
-    if (service !== undefined && !container.isOneOff) return { member: { name, service, project }, container, details };
+    if (service !== undefined && !container.isOneOff)
+      return { namedService: { name, service, project }, container, details };
     const cause = container.isOneOff
       ? 'it is from docker compose run: wait for its end'
       : `its service ${container.service} is not in these files: add its --profile or --file`;
@@ -66,7 +67,7 @@ export function matchContainers(
  */
 export function comparedContainers(matches: readonly MatchedContainer[]): readonly MatchedContainer[] {
   const isFirstOfService = (matched: MatchedContainer): boolean =>
-    matches.find(({ member }) => member.name === matched.member.name) === matched;
+    matches.find(({ namedService }) => namedService.name === matched.namedService.name) === matched;
   return matches.filter((matched) => matched.container.isRunning || isFirstOfService(matched));
 }
 
@@ -81,14 +82,16 @@ export function adoptionOf(
   facts: Facts,
   remarks: Remarks,
 ): AdoptedProject {
-  const byService = Map.groupBy(matches, ({ member }) => member.name);
+  const byService = Map.groupBy(matches, ({ namedService }) => namedService.name);
   const firsts = [...byService.values()].flatMap(([first]) => first ?? []);
   for (const matched of firsts) checkMounts(matched, remarks);
   const volumes = Object.entries(project.volumes ?? {}).flatMap(([key, { name: written }]) => {
     const isOfKey = ({ type, source }: Mount): boolean => type === 'volume' && source === key;
     const mounted = new Set(
-      firsts.flatMap(({ member, container }) =>
-        (member.service.volumes ?? []).filter(isOfKey).flatMap((mount) => mountedAs(container, mount)?.source ?? []),
+      firsts.flatMap(({ namedService, container }) =>
+        (namedService.service.volumes ?? [])
+          .filter(isOfKey)
+          .flatMap((mount) => mountedAs(container, mount)?.source ?? []),
       ),
     );
     if (mounted.size > 1)
@@ -125,7 +128,11 @@ export function runningDigest({ image, imageDigests }: ContainerDetails): string
 }
 
 /** Whether the container seems to be a database server, judged by its writable mounts, its command and its image. */
-export function isDatabase({ member, container, details: { image, entrypoint, command } }: MatchedContainer): boolean {
+export function isDatabase({
+  namedService,
+  container,
+  details: { image, entrypoint, command },
+}: MatchedContainer): boolean {
   const written = container.mounts.filter(({ readOnly }) => !readOnly);
   // An anonymous volume at a database's path proves nothing: any image that is built on a database's image inherits its
   // VOLUME.
@@ -133,7 +140,7 @@ export function isDatabase({ member, container, details: { image, entrypoint, co
   const isServer =
     serverIn([...entrypoint, ...command].join(' ')) !== undefined ||
     DATABASES.some(({ images }) => images.test(posix.basename(withoutTag(image))));
-  return !isJob(member) && written.length > 0 && (hasPath || isServer);
+  return !isJob(namedService) && written.length > 0 && (hasPath || isServer);
 }
 
 /**
@@ -156,12 +163,12 @@ function writtenAt({ service }: NamedService, target: string): Mount | undefined
  * Refuses the takeover if the container has a writable mount that the Compose files lack, because the service would
  * lose the data in that mount. Volumes at paths that the files do not mention are left to `anonymousVolumesOf`.
  */
-function checkMounts({ member, container }: MatchedContainer, remarks: Remarks): void {
+function checkMounts({ namedService, container }: MatchedContainer, remarks: Remarks): void {
   for (const { type, source, target, readOnly } of container.mounts) {
-    const written = writtenAt(member, target);
+    const written = writtenAt(namedService, target);
     if (readOnly || type === 'tmpfs' || (written?.type ?? 'volume') === type) continue;
     const text = `${container.name} writes to ${source} at ${target}, which these files do not mount: ${SAME_FILES}`;
-    remarks.refuse(`services.${member.name}.volumes`, text);
+    remarks.refuse(`services.${namedService.name}.volumes`, text);
   }
 }
 
@@ -171,16 +178,17 @@ function checkMounts({ member, container }: MatchedContainer, remarks: Remarks):
  * keeps them. For other services, an anonymous volume is left behind, and a named volume is refused.
  */
 function anonymousVolumesOf(replicas: readonly MatchedContainer[], nodeId: string, remarks: Remarks) {
-  return replicas.flatMap(({ member, container }) =>
+  return replicas.flatMap(({ namedService, container }) =>
     container.mounts.flatMap(({ type, source, target }) => {
-      const written = writtenAt(member, target);
-      if (type !== 'volume' || written?.source !== undefined || (written === undefined && isJob(member))) return [];
-      if (replicas.length === 1 && replicasOf(member.service) <= 1 && !isGlobal(member.service))
-        return { service: member.name, target: cleanPath(target), source };
-      const key = `services.${member.name}.volumes`;
+      const written = writtenAt(namedService, target);
+      if (type !== 'volume' || written?.source !== undefined || (written === undefined && isJob(namedService)))
+        return [];
+      if (replicas.length === 1 && replicasOf(namedService.service) <= 1 && !isGlobal(namedService.service))
+        return { service: namedService.name, target: cleanPath(target), source };
+      const key = `services.${namedService.name}.volumes`;
       if (!isAnonymousName(source))
         remarks.refuse(key, `these files do not mount ${source} at ${target}: ${SAME_FILES}`);
-      const outcome = `the replicas of ${member.name} start with an empty ${target}`;
+      const outcome = `the replicas of ${namedService.name} start with an empty ${target}`;
       remarks.leave({ volume: source, nodeId, outcome, remedy: 'to keep such files, use a named volume' });
       return [];
     }),
@@ -202,8 +210,8 @@ function keptBinds(project: Project, matches: readonly MatchedContainer[], facts
   const own = bindsOf(project, facts);
   const writable = own.flatMap(({ mount, source }) => (mount.read_only === true ? [] : source));
   const copied = new Map<string, string>();
-  const binds = matches.flatMap(({ member, container, details }) => {
-    const payloads = payloadMounts(member);
+  const binds = matches.flatMap(({ namedService, container, details }) => {
+    const payloads = payloadMounts(namedService);
     const fateOf = (mount: Mount, running: ComposeContainer_Mount): BindFate => {
       const source = cleanPath(mount.source ?? '');
       const isPayload = payloads.includes(mount);
@@ -224,7 +232,7 @@ function keptBinds(project: Project, matches: readonly MatchedContainer[], facts
       const isSameInCheckout = digest !== undefined && digest === digestAt(source, facts);
       return isSameInCheckout && !isFilledByServer(source, writable, facts) ? 'copied' : 'kept';
     };
-    return [...(member.service.volumes ?? []), ...payloads].flatMap((mount) => {
+    return [...(namedService.service.volumes ?? []), ...payloads].flatMap((mount) => {
       const running = mount.type === 'bind' && mount.source ? mountedAs(container, mount) : undefined;
       if (running === undefined) return [];
       const { source = '' } = mount;
@@ -262,23 +270,25 @@ function isFilledByServer(source: string, active: readonly string[], facts: Fact
  * a database keeps the old image.
  */
 function keptImage(matched: MatchedContainer) {
-  const { member, details } = matched;
+  const { namedService, details } = matched;
   const { image, imageId, hasTagMoved } = details;
-  const written = member.service.image ?? '';
+  const written = namedService.service.image ?? '';
   const digest = runningDigest(details);
-  const isFromHere = repositoryFor(member) !== undefined;
+  const isFromHere = repositoryFor(namedService) !== undefined;
   const hasSameName = !isFromHere && plainName(written) === plainName(image);
   const isFoundByName = !isFromHere && (digest !== undefined || !hasTagMoved);
   const needsRecord = hasSameName ? !isFoundByName : isDatabase(matched);
   if (!needsRecord || imageId === '') return [];
   const exact = digest === undefined || image.includes('@') ? image : `${image}@${digest}`;
-  return { service: member.name, written, image: isFoundByName ? exact : imageId };
+  return { service: namedService.name, written, image: isFoundByName ? exact : imageId };
 }
 
 /**
  * Returns the record's entry that keeps the container's name as a network alias of the service. A name such as
  * `shop-db-1` may still be used as a host name in a variable, in a database or by another project.
  */
-function keptName({ member, container }: MatchedContainer) {
-  return container.name === member.service.container_name ? [] : { service: member.name, name: container.name };
+function keptName({ namedService, container }: MatchedContainer) {
+  return container.name === namedService.service.container_name
+    ? []
+    : { service: namedService.name, name: container.name };
 }

@@ -11,7 +11,7 @@ import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';
 import {
   mapValues,
-  membersOf,
+  namedServicesOf,
   picked,
   type Declared,
   type Named,
@@ -30,7 +30,7 @@ const IN_OVERRIDE = 'in a second Compose file for previews';
 export function asPreview(project: Project, remarks: Remarks): Project {
   const own = <T extends Declared>(kind: string, declared: Named<T> | undefined): Named<T> =>
     mapValues(declared, (one, key) => ownDeclared(one, `${project.name}_${key}`, `${kind}.${key}`, remarks));
-  const members = membersOf(project).filter((member) => !isBackupJob(member));
+  const namedServices = namedServicesOf(project).filter((namedService) => !isBackupJob(namedService));
   const { [FOLDERS_KEY]: folders } = project as { readonly [FOLDERS_KEY]?: unknown };
   const networks = mapValues(own('networks', project.networks), ({ ipam, ...network }, key) => {
     if (ipam?.config?.length) noteLeftOut(`networks.${key}.ipam`, remarks);
@@ -41,7 +41,9 @@ export function asPreview(project: Project, remarks: Remarks): Project {
     ...(isObject(folders) && {
       [FOLDERS_KEY]: mapValues(folders, (one) => (isObject(one) ? picked(one, ['send']) : one)),
     }),
-    services: Object.fromEntries(members.map((member) => [member.name, previewService(member, remarks)])),
+    services: Object.fromEntries(
+      namedServices.map((namedService) => [namedService.name, previewService(namedService, remarks)]),
+    ),
     networks,
     volumes: own('volumes', project.volumes),
     secrets: own('secrets', project.secrets),
@@ -54,7 +56,7 @@ export function asPreview(project: Project, remarks: Remarks): Project {
  * own files have become volumes and configs, or their bind mounts would be refused too.
  */
 export function checkHostPaths(project: Project, remarks: Remarks): void {
-  for (const { name, service } of membersOf(project)) {
+  for (const { name, service } of namedServicesOf(project)) {
     for (const { type, source = '', read_only } of service.volumes ?? []) {
       if (type !== 'bind' || (read_only === true && isTimeZoneFile(source))) continue;
       const text = `a preview cannot mount the host path ${source}: mount a named volume there, ${IN_OVERRIDE}`;
@@ -109,16 +111,16 @@ function isBackupJob({ name, service, project }: NamedService): boolean {
   return service.deploy?.labels?.[BACKUP_OF_LABEL] !== undefined || Object.entries(project.volumes ?? {}).some(isFor);
 }
 
-function previewService(member: NamedService, remarks: Remarks): ProjectService {
-  const key = `services.${member.name}`;
-  const { ports, labels, deploy, networks, ...rest } = withOwnImage(member);
+function previewService(namedService: NamedService, remarks: Remarks): ProjectService {
+  const key = `services.${namedService.name}`;
+  const { ports, labels, deploy, networks, ...rest } = withOwnImage(namedService);
   if (ports?.length) noteLeftOut(`${key}.ports`, remarks);
   // Reservations only get a note. They stay in the spec, where the leader ignores them for a preview, because removing
   // them would replace the tasks of existing previews.
   if (rest.mem_reservation !== undefined) noteLeftOut(`${key}.mem_reservation`, remarks);
   if (deploy?.resources?.reservations !== undefined) noteLeftOut(`${key}.deploy.resources.reservations`, remarks);
   const hosts = deploy?.labels?.[HOST_LABEL]?.replaceAll(/(?<=^|[\s,])[^\s,:/]+/g, (name) => {
-    const previewName = previewHost(name, member.project.name);
+    const previewName = previewHost(name, namedService.project.name);
     const text = "a host name must have the preview's name in it, so it gets";
     if (previewName !== name) remarks.note('preview-host', key, text, { about: previewName });
     return previewName;
@@ -141,7 +143,7 @@ function previewService(member: NamedService, remarks: Remarks): ProjectService 
 function withOwnImage({ service, project }: NamedService): ProjectService {
   const { pull_policy: _, image, ...rest } = service;
   if (image === undefined) return service;
-  const builder = membersOf(project).find(
+  const builder = namedServicesOf(project).find(
     ({ service: other }) => other.build !== undefined && plainName(other.image ?? '') === plainName(image),
   );
   return builder === undefined ? service : { ...rest, image: `${project.name}-${builder.name}`.toLowerCase() };

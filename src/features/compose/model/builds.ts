@@ -8,7 +8,7 @@ import { cached } from '../../../base/index.js';
 import { plainName } from '../../images/model/image-names.js';
 import { HOST_LABEL } from '../../proxy/model/index.js';
 import type { InputParts } from './input-parts.js';
-import { isJob, mapValues, membersOf, type NamedService, type Project } from './project.js';
+import { isJob, mapValues, namedServicesOf, type NamedService, type Project } from './project.js';
 
 /** The name of an image for each service. */
 export type Images = ReadonlyMap<string, string>;
@@ -45,8 +45,8 @@ export interface LocalImage {
 
 /** The images that this machine supplies, each with the services that use it. */
 export function localImagesOf(project: Project): readonly LocalImage[] {
-  const bySource = Map.groupBy(membersOf(project), (member) => sourceOf(member)?.name);
-  return membersOf(project).flatMap((source) => {
+  const bySource = Map.groupBy(namedServicesOf(project), (namedService) => sourceOf(namedService)?.name);
+  return namedServicesOf(project).flatMap((source) => {
     const users = bySource.get(source.name);
     if (users === undefined) return [];
     const builder = source.service.build === undefined ? undefined : source.name;
@@ -69,22 +69,24 @@ export interface RunImage {
  * because other Dockerfiles may refer to the usual name in `FROM`.
  */
 export function runImagesOf(project: Project, runId: string): ReadonlyMap<string, RunImage> {
-  const contexts = membersOf(project).flatMap(({ service }) => Object.values(service.build?.additional_contexts ?? {}));
-  const builders = membersOf(project).filter(
+  const contexts = namedServicesOf(project).flatMap(({ service }) =>
+    Object.values(service.build?.additional_contexts ?? {}),
+  );
+  const builders = namedServicesOf(project).filter(
     (one) =>
       one.service.build !== undefined && (sourceOf(one)?.name === one.name || contexts.includes(`service:${one.name}`)),
   );
   return new Map(
-    builders.map((member, at) => [
-      member.name,
-      { image: `${SWARM_IMAGE_DOMAIN}/building:${runId}-${at}`, build: { tags: [localNameOf(member)] } },
+    builders.map((namedService, at) => [
+      namedService.name,
+      { image: `${SWARM_IMAGE_DOMAIN}/building:${runId}-${at}`, build: { tags: [localNameOf(namedService)] } },
     ]),
   );
 }
 
 /** All names that a build of the project gives to images on this machine, normalised by `plainName`. */
 export function builtNamesOf(project: Project): readonly string[] {
-  const builders = membersOf(project).filter(({ service }) => service.build !== undefined);
+  const builders = namedServicesOf(project).filter(({ service }) => service.build !== undefined);
   return builders.flatMap((one) => [localNameOf(one), ...(one.service.build?.tags ?? [])]).map(plainName);
 }
 
@@ -92,8 +94,8 @@ export function builtNamesOf(project: Project): readonly string[] {
  * The name, without a tag, under which the swarm runs the service's image. Undefined if the image does not come from
  * this machine.
  */
-export function repositoryFor(member: NamedService): string | undefined {
-  const source = sourceOf(member);
+export function repositoryFor(namedService: NamedService): string | undefined {
+  const source = sourceOf(namedService);
   return source && repositoryOf(source);
 }
 
@@ -101,8 +103,8 @@ export function repositoryFor(member: NamedService): string | undefined {
  * Whether the service's image is built without `platform` or `build.platforms`. It then gets the platform of the engine
  * that builds.
  */
-export function isBuiltForThisMachine(member: NamedService): boolean {
-  const { build, platform } = sourceOf(member)?.service ?? {};
+export function isBuiltForThisMachine(namedService: NamedService): boolean {
+  const { build, platform } = sourceOf(namedService)?.service ?? {};
   return build !== undefined && platform === undefined && !('platforms' in build);
 }
 
@@ -112,10 +114,10 @@ export function isBuiltForThisMachine(member: NamedService): boolean {
  * @param localImages the architectures of the images on this machine, by name.
  */
 export function copiedArchitecturesOf(
-  member: NamedService,
+  namedService: NamedService,
   localImages: ReadonlyMap<string, string> | undefined,
 ): readonly string[] | undefined {
-  const source = sourceOf(member);
+  const source = sourceOf(namedService);
   if (source === undefined || !isSwarmImage(repositoryOf(source))) return undefined;
   const { build, platform } = source.service;
   const platforms = platform === undefined ? build?.platforms : [platform];
@@ -130,8 +132,8 @@ export function copiedArchitecturesOf(
  * that the image is called shop-web and not shop-mailer.
  * @param deployed returns the image that a service has in the swarm.
  */
-export function withBuildersFirst(project: Project, deployed: (member: NamedService) => string): Project {
-  const deployedImages = membersOf(project).map(deployed);
+export function withBuildersFirst(project: Project, deployed: (namedService: NamedService) => string): Project {
+  const deployedImages = namedServicesOf(project).map(deployed);
   const isNewStack = deployedImages.every((image) => image === '');
   const rankOf = (one: NamedService): number => {
     const { build, ports = [], labels, deploy } = one.service;
@@ -142,8 +144,8 @@ export function withBuildersFirst(project: Project, deployed: (member: NamedServ
     // deployment that was limited to those services.
     return hasItsName(deployed(one)) ? 2 : Number(deployedImages.some(hasItsName));
   };
-  const members = membersOf(project).toSorted((a, b) => rankOf(b) - rankOf(a));
-  return { ...project, services: Object.fromEntries(members.map(({ name, service }) => [name, service])) };
+  const namedServices = namedServicesOf(project).toSorted((a, b) => rankOf(b) - rankOf(a));
+  return { ...project, services: Object.fromEntries(namedServices.map(({ name, service }) => [name, service])) };
 }
 
 /**
@@ -156,8 +158,8 @@ function sourceOf({ name, project }: NamedService): NamedService | undefined {
 }
 
 const sourcesIn = cached((project: Project): ReadonlyMap<string, NamedService | undefined> => {
-  const members = membersOf(project);
-  const builders = members.filter(({ service }) => service.build !== undefined);
+  const namedServices = namedServicesOf(project);
+  const builders = namedServices.filter(({ service }) => service.build !== undefined);
   const recipeOf = ({ service }: NamedService): string =>
     JSON.stringify([service.build, service.platform, service.image]);
   const byRecipe = new Map(
@@ -168,13 +170,17 @@ const sourcesIn = cached((project: Project): ReadonlyMap<string, NamedService | 
   );
   const built = Map.groupBy(builders, localNameOf);
   const localImages = Map.groupBy(
-    members.filter(({ service }) => service.pull_policy === 'never'),
+    namedServices.filter(({ service }) => service.pull_policy === 'never'),
     localNameOf,
   );
   return new Map(
-    members.map((member) => {
-      const builder = member.service.build === undefined ? built.get(localNameOf(member))?.[0] : member;
-      return [member.name, builder ? byRecipe.get(recipeOf(builder)) : localImages.get(localNameOf(member))?.[0]];
+    namedServices.map((namedService) => {
+      const builder =
+        namedService.service.build === undefined ? built.get(localNameOf(namedService))?.[0] : namedService;
+      return [
+        namedService.name,
+        builder ? byRecipe.get(recipeOf(builder)) : localImages.get(localNameOf(namedService))?.[0],
+      ];
     }),
   );
 });

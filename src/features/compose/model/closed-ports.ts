@@ -27,14 +27,14 @@ export async function withExternalNetworks(connection: Connection, project: Proj
  * internal networks, and those that are meant only for IPv6. A port that an earlier deployment has already opened only
  * gets a note, because clients may rely on it by now.
  */
-export function checkClosedPorts(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
-  const { name, service, project } = member;
+export function checkClosedPorts(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
+  const { name, service, project } = namedService;
   const ports = service.network_mode === 'host' ? [] : (service.ports ?? []);
   const networks = Object.keys(service.networks ?? {});
   const isInternalOnly = networks.length > 0 && networks.every((key) => project.networks?.[key]?.internal === true);
   for (const [at, port] of ports.entries()) {
     const key = `services.${name}.ports.${at}`;
-    const isOpen = isPublished(port, member, deployTarget);
+    const isOpen = isPublished(port, namedService, deployTarget);
     if (isInternalOnly) {
       const cause = 'the service has only internal networks, so Compose keeps this port closed';
       const remedy = 'remove it, or add a network that is not internal';
@@ -43,7 +43,7 @@ export function checkClosedPorts(member: NamedService, deployTarget: DeployTarge
       else remarks.refuse(key, `${cause}, and a swarm would open it: ${remedy}`);
     } else if (port.host_ip === '::') {
       const hasIpv4 = ports.some((other) => other.host_ip !== '::' && !hasAddress(other) && isSame(other, port));
-      const isRelayed = wantsRelay(port) && hasComposeDefaults(member, deployTarget);
+      const isRelayed = wantsRelay(port) && hasComposeDefaults(namedService, deployTarget);
       checkIpv6(port, { key, isOpen, hasIpv4, isRelayed }, remarks);
     }
   }
@@ -69,9 +69,9 @@ function isSame(a: Port, b: Port): boolean {
   return a.target === b.target && a.published === b.published && a.protocol === b.protocol;
 }
 
-function isPublished(port: Port, member: NamedService, deployTarget: DeployTarget): boolean {
+function isPublished(port: Port, namedService: NamedService, deployTarget: DeployTarget): boolean {
   const { target, published = 0, protocol = 'tcp' } = port;
-  return (hasAddress(port) ? [] : (deployedAs(member, deployTarget)?.spec?.endpoint?.ports ?? [])).some(
+  return (hasAddress(port) ? [] : (deployedAs(namedService, deployTarget)?.spec?.endpoint?.ports ?? [])).some(
     (one) =>
       one.targetPort === target &&
       one.publishedPort === Number(published) &&

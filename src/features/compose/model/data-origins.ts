@@ -6,7 +6,7 @@ import { unansweredOf } from './found-projects.js';
 import type { Claims, VolumeHolders } from './local-data.js';
 import { localVolumesOf } from './mounts.js';
 import { pinnedNodeOf, projectNodeIdOf, type DeployTarget } from './placement.js';
-import { membersOf, replicasOf, type NamedService, type Project } from './project.js';
+import { namedServicesOf, replicasOf, type NamedService, type Project } from './project.js';
 import { patternOf } from './recorded-volumes.js';
 
 interface Facts extends Claims {
@@ -26,19 +26,20 @@ const EMPTY = 'nowhere, so it starts empty';
  */
 export function dataOrigins(project: Project, facts: Facts): readonly string[] {
   const { deployTarget, holders, created } = facts;
-  const lines = membersOf(project).flatMap((member) => {
-    const node = deployTarget.hostnames.get(pinnedNodeOf(member, deployTarget)?.nodeId ?? '') ?? 'the node of its task';
-    const paths = (member.service.volumes ?? []).flatMap(({ type, source = '', read_only }) =>
+  const lines = namedServicesOf(project).flatMap((namedService) => {
+    const node =
+      deployTarget.hostnames.get(pinnedNodeOf(namedService, deployTarget)?.nodeId ?? '') ?? 'the node of its task';
+    const paths = (namedService.service.volumes ?? []).flatMap(({ type, source = '', read_only }) =>
       type === 'bind' && read_only !== true && !source.endsWith('.sock') ? source : [],
     );
     return [
-      ...localVolumesOf(member).flatMap(({ key, name, driver, driver_opts }) => {
+      ...localVolumesOf(namedService).flatMap(({ key, name, driver, driver_opts }) => {
         if (volumeStorage(driver, driver_opts) === 'memory') return [];
         if (driver_opts?.['device'] !== undefined) return `${key}: ${driver_opts['device']} on ${node}`;
         const path = folderOfVolume(project.name, `${project.name}_${key}`)?.path;
-        const pattern = patternOf(name, member) ?? name;
-        if (isPerSlot(pattern)) return slotOrigins(key, pattern, member, facts);
-        return `${path === undefined ? key : writtenPath(path)}: ${originOf(pattern, member, facts)}`;
+        const pattern = patternOf(name, namedService) ?? name;
+        if (isPerSlot(pattern)) return slotOrigins(key, pattern, namedService, facts);
+        return `${path === undefined ? key : writtenPath(path)}: ${originOf(pattern, namedService, facts)}`;
       }),
       ...paths.map((path) => `${path}: ${created.includes(path) ? EMPTY : `that path on ${node}`}`),
     ];
@@ -48,9 +49,9 @@ export function dataOrigins(project: Project, facts: Facts): readonly string[] {
 }
 
 /** One line for each replica, unless all start empty. */
-function slotOrigins(key: string, pattern: string, member: NamedService, facts: Facts): readonly string[] {
-  const slots = slotsAt(replicasOf(member.service), []);
-  const origins = slots.map((slot) => originOf(volumeInSlot(pattern, slot), member, facts));
+function slotOrigins(key: string, pattern: string, namedService: NamedService, facts: Facts): readonly string[] {
+  const slots = slotsAt(replicasOf(namedService.service), []);
+  const origins = slots.map((slot) => originOf(volumeInSlot(pattern, slot), namedService, facts));
   if (origins.every((origin) => origin === EMPTY)) return [`${key}: ${EMPTY}`];
   return origins.map((origin, at) => `${key} of replica ${slots[at]}: ${origin}`);
 }

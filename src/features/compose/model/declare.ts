@@ -3,7 +3,7 @@ import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { mountsVolume } from '../../data/model/index.js';
 import { asDeployed } from './as-deployed.js';
 import { deployedAs, type DeployTarget } from './placement.js';
-import { membersOf, type Project } from './project.js';
+import { namedServicesOf, type Project } from './project.js';
 import { Remarks } from './remarks.js';
 import { keysLostByDocker, type StackFile } from './stack-file.js';
 
@@ -18,13 +18,15 @@ export function declare(
   spared: readonly string[] | undefined,
 ): { readonly declared: DeclaredStack; readonly notes: readonly string[] } {
   const remarks = new Remarks();
-  const members = new Map(membersOf(project).map((member) => [`${project.name}_${member.name}`, member]));
+  const namedServices = new Map(
+    namedServicesOf(project).map((namedService) => [`${project.name}_${namedService.name}`, namedService]),
+  );
   const items = given.map((item): StackItem => {
     if (item.object.case !== 'service') return item;
     const spec = item.object.value;
-    const member = members.get(spec.annotations?.name ?? '');
-    const value = member
-      ? asDeployed(spec, deployedAs(member, deployTarget)?.spec, `services.${member.name}`, remarks)
+    const namedService = namedServices.get(spec.annotations?.name ?? '');
+    const value = namedService
+      ? asDeployed(spec, deployedAs(namedService, deployTarget)?.spec, `services.${namedService.name}`, remarks)
       : spec;
     return { ...item, object: { case: 'service', value } };
   });

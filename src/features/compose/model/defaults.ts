@@ -9,8 +9,8 @@ import type { NamedService } from './project.js';
  * Compose. A new service gets them if all managers know them. A service that was deployed without them gets them only
  * with `--new-defaults`, because adding them replaces its tasks.
  */
-export function hasComposeDefaults(member: NamedService, deployTarget: DeployTarget): boolean {
-  const deployed = deployedAs(member, deployTarget);
+export function hasComposeDefaults(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const deployed = deployedAs(namedService, deployTarget);
   if (deployed?.spec?.annotations?.labels[DEFAULTS_LABEL] !== undefined) return true;
   return (deployed === undefined || deployTarget.wantsNewDefaults === true) && managersHave(SINCE_0_11, deployTarget);
 }

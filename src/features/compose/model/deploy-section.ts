@@ -21,11 +21,11 @@ const JOB_RETRIES = 2;
  * it, unless the user's own `deploy` section sets the same thing.
  */
 export function deploySection(
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
   constraints: readonly string[],
 ): StackDeploy {
-  const { service } = member;
+  const { service } = namedService;
   const { deploy = {} } = service;
   const job = {
     mode: isGlobal(service) ? 'global-job' : 'replicated-job',
@@ -36,29 +36,29 @@ export function deploySection(
   };
   return {
     ...deploy,
-    ...(isJob(member) ? job : {}),
+    ...(isJob(namedService) ? job : {}),
     replicas: isGlobal(service) ? undefined : (deploy.replicas ?? service.scale),
-    labels: labelsOf(member, deployTarget),
-    restart_policy: deploy.restart_policy ?? restartPolicyOf(member),
+    labels: labelsOf(namedService, deployTarget),
+    restart_policy: deploy.restart_policy ?? restartPolicyOf(namedService),
     resources: resourcesOf(service),
     placement: { ...deploy.placement, constraints },
   };
 }
 
-function labelsOf(member: NamedService, deployTarget: DeployTarget): Named<string | undefined> {
-  const { deploy, depends_on } = member.service;
-  const needed = awaitedBy(member);
+function labelsOf(namedService: NamedService, deployTarget: DeployTarget): Named<string | undefined> {
+  const { deploy, depends_on } = namedService.service;
+  const needed = awaitedBy(namedService);
   const written: readonly string[] = deploy?.labels?.[AFTER_LABEL]?.match(/[^\s,]+/g) ?? [];
-  const hasDefaults = hasComposeDefaults(member, deployTarget);
+  const hasDefaults = hasComposeDefaults(namedService, deployTarget);
   const startOnly = needed.filter(
     (name) => depends_on?.[name]?.condition === 'service_started' && !written.includes(name),
   );
   return {
     [DEFAULTS_LABEL]: hasDefaults ? 'true' : undefined,
     [AFTER_START_LABEL]: (hasDefaults && startOnly.join(',')) || undefined,
-    [DATA_LABEL]: staysWithData(member, deployTarget) ? 'stay' : undefined,
-    [RESTART_LABEL]: mayRunOnce(member, deployTarget) ? UNLESS_COMPLETED : undefined,
-    [CONTAINER_NAME_LABEL]: nameWithoutAlias(member, deployTarget),
+    [DATA_LABEL]: staysWithData(namedService, deployTarget) ? 'stay' : undefined,
+    [RESTART_LABEL]: mayRunOnce(namedService, deployTarget) ? UNLESS_COMPLETED : undefined,
+    [CONTAINER_NAME_LABEL]: nameWithoutAlias(namedService, deployTarget),
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };
@@ -70,19 +70,19 @@ function labelsOf(member: NamedService, deployTarget: DeployTarget): Named<strin
  * reads that name from the network aliases. It needs the label where `container_name` gives no alias of its own: with
  * `network_mode`, or if the name equals the service's name.
  */
-function nameWithoutAlias(member: NamedService, deployTarget: DeployTarget): string | undefined {
-  const { container_name, network_mode } = member.service;
-  const hasAlias = container_name !== member.name && network_mode === undefined;
-  return hasAlias || isJob(member) || !managersHave(SINCE_0_13, deployTarget) ? undefined : container_name;
+function nameWithoutAlias(namedService: NamedService, deployTarget: DeployTarget): string | undefined {
+  const { container_name, network_mode } = namedService.service;
+  const hasAlias = container_name !== namedService.name && network_mode === undefined;
+  return hasAlias || isJob(namedService) || !managersHave(SINCE_0_13, deployTarget) ? undefined : container_name;
 }
 
 /**
  * Whether a task of the service that exits with 0 should stay stopped, as it would under Compose. That holds for a
  * service that is not a job and has no restart policy, if all managers know the label for it.
  */
-function mayRunOnce(member: NamedService, deployTarget: DeployTarget): boolean {
-  const { restart, deploy } = member.service;
-  if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(member)) return false;
+function mayRunOnce(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const { restart, deploy } = namedService.service;
+  if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(namedService)) return false;
   return managersHave(SINCE_0_10, deployTarget);
 }
 
@@ -90,10 +90,10 @@ function mayRunOnce(member: NamedService, deployTarget: DeployTarget): boolean {
  * Translates `restart` into a restart policy. Without that key, a service that is not a job keeps the swarm's default,
  * and not Compose's `no`. With `no`, its task would never be replaced after the loss of a node.
  */
-function restartPolicyOf(member: NamedService): object | undefined {
-  const [kind, attempts] = member.service.restart?.split(':') ?? [];
-  if (kind === 'no' || (kind === undefined && isJob(member))) return { condition: 'none' };
-  if (isJob(member)) return { condition: 'on-failure', max_attempts: Number(attempts) || JOB_RETRIES };
+function restartPolicyOf(namedService: NamedService): object | undefined {
+  const [kind, attempts] = namedService.service.restart?.split(':') ?? [];
+  if (kind === 'no' || (kind === undefined && isJob(namedService))) return { condition: 'none' };
+  if (isJob(namedService)) return { condition: 'on-failure', max_attempts: Number(attempts) || JOB_RETRIES };
   return kind === 'on-failure' ? { condition: kind, max_attempts: Number(attempts) || undefined } : undefined;
 }
 

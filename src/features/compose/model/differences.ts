@@ -13,20 +13,20 @@ import type { Remarks } from './remarks.js';
 const SEED_NAME = /(^|[._-])(seed(s|er)?|fixtures?|migrat(e|ions?|or)|init|setup|bootstrap)($|[._-])/;
 
 /** Adds a note for the user about each key that a swarm accepts, but applies differently from Compose. */
-export function noteDifferences(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
-  const { name, service, project } = member;
+export function noteDifferences(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
+  const { name, service, project } = namedService;
   const key = `services.${name}`;
   const linked = (service.links ?? []).map((link) => link.split(':')[0]);
   for (const [other, { required, restart }] of Object.entries(service.depends_on ?? {})) {
     if (!(other in project.services)) continue;
-    if (required === false && awaitedBy(member).includes(other)) {
+    if (required === false && awaitedBy(namedService).includes(other)) {
       const text = 'the service waits for this one even if it fails';
       const remedy = 'to continue without it, use condition: service_started';
       remarks.note('optional-dependency', `${key}.depends_on.${other}.required`, text, { remedy });
     }
     // Compose sets `restart` by itself for `links` and for the service whose network a sidecar uses. Neither needs a
     // note: in a swarm a linked name works without a restart, and a sidecar is restarted.
-    if (restart === true && !linked.includes(other) && ownerOf(member)?.name !== other) {
+    if (restart === true && !linked.includes(other) && ownerOf(namedService)?.name !== other) {
       const text = 'an update of the dependency restarts nothing: after one, run swarmctl service restart for';
       remarks.note('dependency-restart', `${key}.depends_on.${other}.restart`, text, {
         about: `${project.name}_${name}`,
@@ -42,19 +42,19 @@ export function noteDifferences(member: NamedService, deployTarget: DeployTarget
     if (deployTarget.hasSelinux !== true || type !== 'bind' || bind?.selinux === undefined) continue;
     remarks.note('selinux', `${key}.volumes.${at}`, 'tasks relabel no files', { remedy: 'use chcon' });
   }
-  noteCopiesOnNodes(member, remarks);
-  if (deployedAs(member, deployTarget) === undefined) noteOnce(member, deployTarget, remarks);
+  noteCopiesOnNodes(namedService, remarks);
+  if (deployedAs(namedService, deployTarget) === undefined) noteOnce(namedService, deployTarget, remarks);
 }
 
 /**
  * Notes the writable local volumes of a service whose replicas may run on several nodes. Each node then has its own
  * volume of that name, and a replica that moves to another node finds other files there.
  */
-function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
-  const { name, service } = member;
-  const volumes = localVolumesOf(member).filter(({ driver_opts }) => driver_opts === undefined);
-  const mayUseSeveralNodes = isSpread(member) || volumes.some((volume) => PER_NODE_OR_TASK.test(volume.name));
-  if (!mayUseSeveralNodes || isGlobal(service) || isJob(member) || replicasOf(service) <= 1) return;
+function noteCopiesOnNodes(namedService: NamedService, remarks: Remarks): void {
+  const { name, service } = namedService;
+  const volumes = localVolumesOf(namedService).filter(({ driver_opts }) => driver_opts === undefined);
+  const mayUseSeveralNodes = isSpread(namedService) || volumes.some((volume) => PER_NODE_OR_TASK.test(volume.name));
+  if (!mayUseSeveralNodes || isGlobal(service) || isJob(namedService) || replicasOf(service) <= 1) return;
   for (const volume of volumes) {
     const isWritten = service.volumes?.some(({ source, read_only }) => source === volume.key && read_only !== true);
     if (isWritten !== true || isPerSlot(volume.name)) continue;
@@ -65,15 +65,15 @@ function noteCopiesOnNodes(member: NamedService, remarks: Remarks): void {
 }
 
 /** Adds the notes that only a new service gets. They apply to many services, and would be noise in every deployment. */
-function noteOnce(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
-  const { name, service } = member;
+function noteOnce(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): void {
+  const { name, service } = namedService;
   const { healthcheck, deploy, network_mode } = service;
   const isChecked = healthcheck !== undefined && healthcheck.disable !== true && healthcheck.test?.[0] !== 'NONE';
-  if (isChecked && !hasComposeDefaults(member, deployTarget)) {
+  if (isChecked && !hasComposeDefaults(namedService, deployTarget)) {
     const text = 'others reach a task only once it is healthy, and an unhealthy one is stopped';
     remarks.note('health-check', `services.${name}.healthcheck`, text);
   }
-  if (mayBeSeed(member)) {
+  if (mayBeSeed(namedService)) {
     const remedy = 'if it should run once, write deploy.mode: replicated-job; each deployment then waits for its end';
     remarks.note('restarted-seed', `services.${name}.restart`, 'without it, a task is restarted after a failure', {
       remedy,
@@ -90,9 +90,9 @@ function noteOnce(member: NamedService, deployTarget: DeployTarget, remarks: Rem
 }
 
 /** Whether the service seems to fill a database once. A restart after a failure may then write its rows twice. */
-function mayBeSeed(member: NamedService): boolean {
-  const { restart, deploy, healthcheck, ports = [], depends_on = {} } = member.service;
+function mayBeSeed(namedService: NamedService): boolean {
+  const { restart, deploy, healthcheck, ports = [], depends_on = {} } = namedService.service;
   const isServer = healthcheck !== undefined || ports.length > 0 || deploy !== undefined;
   const needsOthers = Object.keys(depends_on).length > 0;
-  return SEED_NAME.test(member.name) && restart === undefined && !isServer && needsOthers && !isJob(member);
+  return SEED_NAME.test(namedService.name) && restart === undefined && !isServer && needsOthers && !isJob(namedService);
 }

@@ -6,7 +6,7 @@ import type { Remarks } from './remarks.js';
 
 /** A service that is pinned to a node that is down. */
 interface DownNodePin {
-  readonly member: NamedService;
+  readonly namedService: NamedService;
   readonly node: Node;
   /** What pins the service to the node, for a message: a mounted path, or the address of a published port. */
   readonly cause: string;
@@ -17,15 +17,15 @@ interface DownNodePin {
  * @param nodesOf returns the nodes that the constraints of a service allow.
  */
 export function pinToDownNode(
-  members: readonly NamedService[],
-  nodesOf: (member: NamedService) => readonly Node[],
+  namedServices: readonly NamedService[],
+  nodesOf: (namedService: NamedService) => readonly Node[],
   deployTarget: DeployTarget,
 ): DownNodePin | undefined {
-  for (const member of members) {
-    const [node, other] = nodesOf(member);
+  for (const namedService of namedServices) {
+    const [node, other] = nodesOf(namedService);
     if (node === undefined || other !== undefined || !isDown(node)) continue;
-    const cause = pinnedNodeOf(member, deployTarget)?.cause ?? nodePathOf(member);
-    if (cause !== undefined) return { member, node, cause };
+    const cause = pinnedNodeOf(namedService, deployTarget)?.cause ?? nodePathOf(namedService);
+    if (cause !== undefined) return { namedService, node, cause };
   }
   return undefined;
 }
@@ -38,15 +38,15 @@ export function pinToDownNode(
  * its node.
  */
 export function reportDownNodePin(
-  { member, node, cause }: DownNodePin,
+  { namedService, node, cause }: DownNodePin,
   records: readonly DataRecord[],
   { adopted, hostnames }: DeployTarget,
   remarks: Remarks,
 ): void {
-  const key = `services.${member.name}`;
+  const key = `services.${namedService.name}`;
   const restored = records.find(({ nodeId }) => nodeId !== node.id);
   const target = hostnames.get(restored?.nodeId ?? '') ?? 'NODE';
-  const sources = (member.service.volumes ?? []).map(({ source }) => source);
+  const sources = (namedService.service.volumes ?? []).map(({ source }) => source);
   const kept = (adopted?.binds ?? []).flatMap(({ written, source }) => (sources.includes(source) ? written : []));
   const remedies = [
     `provide that on ${target}, and write the constraint node.hostname==${target}`,

@@ -60,7 +60,7 @@ export function configsOfBinds(
       return path === undefined ? [] : [[path, reference] as const];
     };
     const active = own
-      .flatMap(({ member }) => deployedContainer(member, deployTarget)?.configs ?? [])
+      .flatMap(({ namedService }) => deployedContainer(namedService, deployTarget)?.configs ?? [])
       .flatMap(withPath);
     return [source, active.length > 0 ? active : all.flatMap(withPath)] as const;
   });

@@ -9,7 +9,7 @@ import { HERE, settingText } from './folder-settings.js';
 import { formerFolderVolume } from './former-names.js';
 import { isWithin } from './mounts.js';
 import { deployedContainer, isSpread, projectNodeIdOf } from './placement.js';
-import { membersOf, type Project } from './project.js';
+import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
 
@@ -91,9 +91,9 @@ export function canBecomeBoundVolume(
   // several nodes, because only one has the directory. A mount of a subfolder needs `subpath`. A volume mount has no
   // setting for propagation, so the bind mount must have the default.
   return binds.every(
-    ({ member, mount, source: own }) =>
-      hasComposeDefaults(member, deployTarget) &&
-      !isSpread(member) &&
+    ({ namedService, mount, source: own }) =>
+      hasComposeDefaults(namedService, deployTarget) &&
+      !isSpread(namedService) &&
       (own === source || hasSubpaths) &&
       (mount.bind?.propagation ?? 'rprivate') === 'rprivate',
   );
@@ -104,7 +104,9 @@ export function canBecomeBoundVolume(
  * mount whose source ends in the root's relative path, as `/srv/shop/data` does for `./data`.
  */
 function earlierPlace(project: Project, root: Root, { deployTarget }: FolderFacts): NodeDirectory | undefined {
-  const written = new Set(membersOf(project).flatMap(({ service }) => service.volumes?.map(({ source }) => source)));
+  const written = new Set(
+    namedServicesOf(project).flatMap(({ service }) => service.volumes?.map(({ source }) => source)),
+  );
   // Turns `./data`, `../data` or `~/data` into `/data`, with which the absolute path on the node must end.
   const endOf = (path: string): string => posix.resolve('/', path.replace(/^~/, '.')).replace(/^\/$/, '');
   const placeIn = ({ spec }: Service): readonly NodeDirectory[] => {
@@ -130,9 +132,9 @@ function earlierPlace(project: Project, root: Root, { deployTarget }: FolderFact
 
 /** The directory from which Compose's containers mount the folder. */
 function directoryIn(containers: readonly ComposeContainer[], { binds, source }: Root): string | undefined {
-  const directories = binds.flatMap(({ member, mount, source: own }) =>
+  const directories = binds.flatMap(({ namedService, mount, source: own }) =>
     containers.flatMap((container) => {
-      const running = swarmName(container.service) === member.name ? mountedAs(container, mount) : undefined;
+      const running = swarmName(container.service) === namedService.name ? mountedAs(container, mount) : undefined;
       return running === undefined ? [] : posix.resolve(running.source, posix.relative(own, source));
     }),
   );
@@ -157,9 +159,9 @@ function evidenceOfData(
     volumes: engine?.volumes.map(engineVolumeOf) ?? [],
   };
   const composeContainers = containers.filter((one) => names.includes(one.project));
-  for (const { member, mount, source: own } of binds.filter((bind) => bind.mount.read_only !== true)) {
+  for (const { namedService, mount, source: own } of binds.filter((bind) => bind.mount.read_only !== true)) {
     const above = (directory: string): string => posix.resolve(directory, posix.relative(own, source));
-    const earlier = deployedContainer(member, deployTarget)?.mounts.find(({ target }) => target === mount.target);
+    const earlier = deployedContainer(namedService, deployTarget)?.mounts.find(({ target }) => target === mount.target);
     if (earlier?.type === Mount_Type.BIND && !earlier.readonly) {
       return { cause: `the service mounts ${earlier.source} of its node there now`, directory: above(earlier.source) };
     }

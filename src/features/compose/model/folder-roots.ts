@@ -6,7 +6,7 @@ import type { EngineInventory } from './local-data.js';
 import { isWithin } from './mounts.js';
 import type { DeployTarget } from './placement.js';
 import type { FileFacts } from './project-files.js';
-import { membersOf, type Mount, type NamedService, type Project } from './project.js';
+import { namedServicesOf, type Mount, type NamedService, type Project } from './project.js';
 
 /** The facts that are needed to resolve the paths that a project mounts. */
 export interface ProjectPaths extends ProjectLocation, Omit<FileFacts, 'checkout'> {
@@ -29,7 +29,7 @@ export interface FolderFacts extends ProjectPaths, FileFacts {
 
 /** A bind mount of one of the project's paths. */
 export interface Bind {
-  readonly member: NamedService;
+  readonly namedService: NamedService;
   readonly mount: Mount;
   /** The mount's key in the project, such as `services.web.volumes.0`, for messages. */
   readonly key: string;
@@ -49,15 +49,15 @@ export interface Root extends FolderName {
 
 /** The bind mounts of the project's own files, as opposed to paths of a node. */
 export function bindsOf(project: Project, { deployTarget, relativePaths, home }: ProjectPaths): readonly Bind[] {
-  return membersOf(project).flatMap((member) =>
-    (member.service.volumes ?? []).flatMap((mount, at) => {
+  return namedServicesOf(project).flatMap((namedService) =>
+    (namedService.service.volumes ?? []).flatMap((mount, at) => {
       const written = relativePaths.get(mount.source ?? '');
       const source = posix.resolve(mount.source ?? '/');
       const isOwn = written !== undefined || isWithin(source, deployTarget.directory);
       if (mount.type !== 'bind' || !isOwn || mount['x-on-node'] === true) return [];
       const [start, base] = written?.startsWith('~') === true ? ['~', home] : ['.', deployTarget.directory];
       const path = posix.join(start, posix.relative(base, source));
-      return { member, mount, key: `services.${member.name}.volumes.${at}`, source, path };
+      return { namedService, mount, key: `services.${namedService.name}.volumes.${at}`, source, path };
     }),
   );
 }

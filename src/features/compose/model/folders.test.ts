@@ -329,7 +329,7 @@ it.each([
   ['a service of an earlier release', false, {}, {}, [serviceWith({ mounts: [{ source: '/mnt/a' }] })]],
 ])('lets the node create a missing path for %s: %s', (_name, isCreated, keys, deploy, services) => {
   const mount = { type: 'bind', source: '/mnt/a', target: '/a', bind: {}, ...keys };
-  const member = { name: 'app', service: { volumes: [mount], deploy }, project: { name: 'shop', services: {} } };
+  const namedService = { name: 'app', service: { volumes: [mount], deploy }, project: { name: 'shop', services: {} } };
   const deployTarget = {
     directory: base,
     nodeId: 'n1',
@@ -339,7 +339,7 @@ it.each([
     records: [],
     services,
   };
-  expect(createsSource(member, mount, deployTarget)).toBe(isCreated);
+  expect(createsSource(namedService, mount, deployTarget)).toBe(isCreated);
 });
 
 describe('a volume that is named after a path through a symbolic link', () => {

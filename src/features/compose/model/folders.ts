@@ -170,7 +170,7 @@ function noteNewVolumes(
   }
   const example = fresh.find(({ kind, binds }) => kind !== 'copy' && binds.length > 0);
   const [bind] = example?.binds ?? [];
-  const fetch = argv`swarmctl task cp ${`${stack}_${bind?.member.name}.1:${bind?.mount.target}`} FOLDER`;
+  const fetch = argv`swarmctl task cp ${`${stack}_${bind?.namedService.name}.1:${bind?.mount.target}`} FOLDER`;
   const remedy = `swarmctl data ls shows volumes such as ${example?.volume} with their nodes, and ${commandLine(fetch)} fetches files`;
   for (const { path } of fresh) remarks.note('project-files', writtenPath(path), FILES_NOTE, example && { remedy });
   for (const { path } of fresh.filter((root) => root.kind !== 'copy' && root.place === undefined && isOuter(root))) {

@@ -16,7 +16,7 @@ import { pinToDownNode, reportDownNodePin } from './down-node.js';
 import { hostDependencyConstraints, hostPortConstraints } from './host-dependencies.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';
 import { isConstrained, isSpread, pinningVolumesOf, staysWithData, type DeployTarget } from './placement.js';
-import { mapValues, membersOf, type NamedService, type Project } from './project.js';
+import { mapValues, namedServicesOf, type NamedService, type Project } from './project.js';
 import { Proxies } from './proxies.js';
 import type { Remarks } from './remarks.js';
 import type { StackFile, StackService } from './stack-file.js';
@@ -25,7 +25,7 @@ const LOOPBACK = /^(127\.|::1$)/;
 
 /** Services that belong on one node. */
 interface Affinity {
-  readonly members: readonly NamedService[];
+  readonly namedServices: readonly NamedService[];
   /** What the services share, such as `volume shop_db`. It completes the message "…, because they share". */
   readonly cause: string;
   /**
@@ -37,9 +37,9 @@ interface Affinity {
 
 /** Services that must run on the same node, with the reasons for that. */
 interface Group {
-  readonly members: NamedService[];
+  readonly namedServices: NamedService[];
   readonly causes: Set<string>;
-  /** The nodes that the constraints and volumes of all members allow. */
+  /** The nodes that the constraints and volumes of all services allow. */
   nodes: readonly Node[];
 }
 
@@ -48,44 +48,46 @@ interface Group {
  * It also adds the constraints and labels for network modes, for proxies, and for services that depend on one machine.
  */
 export function withGroups(file: StackFile, project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
-  const members = membersOf(project);
+  const namedServices = namedServicesOf(project);
   const proxies = new Proxies(project, deployTarget);
   const added = new Map(
-    members.map((member) => {
-      const mode = networkModeSettings(member, remarks);
-      const ofProxy = proxies.constraintsFor(member, remarks);
-      const constraints = [...new Set([...constraintsIn(file.services[member.name]), ...ofProxy, ...mode.constraints])];
-      const labels = { ...proxies.labelsFor(member), ...mode.labels };
-      return [member.name, { labels, constraints, needsProxy: ofProxy.length > 0 }];
+    namedServices.map((namedService) => {
+      const mode = networkModeSettings(namedService, remarks);
+      const ofProxy = proxies.constraintsFor(namedService, remarks);
+      const constraints = [
+        ...new Set([...constraintsIn(file.services[namedService.name]), ...ofProxy, ...mode.constraints]),
+      ];
+      const labels = { ...proxies.labelsFor(namedService), ...mode.labels };
+      return [namedService.name, { labels, constraints, needsProxy: ofProxy.length > 0 }];
     }),
   );
   const nodesOf = ({ name }: NamedService): readonly Node[] =>
     nodesMeeting(added.get(name)?.constraints ?? [], file.services[name]?.labels ?? {}, deployTarget);
   const affinities = [
-    ...labelAffinities(members),
-    ...volumeAffinities(members, deployTarget),
-    ...sidecarAffinities(members),
-    ...socketAffinities(members, deployTarget, { proxies, remarks }),
-    ...loopbackAffinities(members, deployTarget),
+    ...labelAffinities(namedServices),
+    ...volumeAffinities(namedServices, deployTarget),
+    ...sidecarAffinities(namedServices),
+    ...socketAffinities(namedServices, deployTarget, { proxies, remarks }),
+    ...loopbackAffinities(namedServices, deployTarget),
   ];
   const names = new Map<string, string | undefined>();
-  for (const group of mergeIntoGroups(members, affinities, (member) =>
-    withItsData(nodesOf(member), member, deployTarget),
+  for (const group of mergeIntoGroups(namedServices, affinities, (namedService) =>
+    withItsData(nodesOf(namedService), namedService, deployTarget),
   )) {
-    const [first, second] = group.members;
-    const name = group.members.map(writtenGroupOf).find(Boolean) ?? (second && first?.name);
-    for (const member of group.members) names.set(member.name, name);
-    const downNodePin = pinToDownNode(group.members, nodesOf, deployTarget);
+    const [first, second] = group.namedServices;
+    const name = group.namedServices.map(writtenGroupOf).find(Boolean) ?? (second && first?.name);
+    for (const namedService of group.namedServices) names.set(namedService.name, name);
+    const downNodePin = pinToDownNode(group.namedServices, nodesOf, deployTarget);
     if (downNodePin !== undefined)
-      reportDownNodePin(downNodePin, recordsOf(group.members, deployTarget), deployTarget, remarks);
+      reportDownNodePin(downNodePin, recordsOf(group.namedServices, deployTarget), deployTarget, remarks);
     else if (second !== undefined || added.get(first?.name ?? '')?.needsProxy === true)
       checkOneNode(group, nodesOf, deployTarget, remarks);
-    for (const member of group.members) {
+    for (const namedService of group.namedServices) {
       const ofHost = new Set([
-        ...hostPortConstraints(member, group, deployTarget, remarks),
-        ...hostDependencyConstraints(member, group, deployTarget, remarks),
+        ...hostPortConstraints(namedService, group, deployTarget, remarks),
+        ...hostDependencyConstraints(namedService, group, deployTarget, remarks),
       ]);
-      added.get(member.name)?.constraints.unshift(...ofHost);
+      added.get(namedService.name)?.constraints.unshift(...ofHost);
     }
   }
   const services = mapValues(file.services, ({ labels, deploy, ...rest }, name) => ({
@@ -100,9 +102,9 @@ export function withGroups(file: StackFile, project: Project, deployTarget: Depl
   return { ...file, services };
 }
 
-function labelAffinities(members: readonly NamedService[]): readonly Affinity[] {
-  return [...Map.groupBy(members, writtenGroupOf)].flatMap(([name, alike]) =>
-    name === undefined ? [] : { members: alike, cause: `the label ${GROUP_LABEL}` },
+function labelAffinities(namedServices: readonly NamedService[]): readonly Affinity[] {
+  return [...Map.groupBy(namedServices, writtenGroupOf)].flatMap(([name, alike]) =>
+    name === undefined ? [] : { namedServices: alike, cause: `the label ${GROUP_LABEL}` },
   );
 }
 
@@ -114,27 +116,33 @@ function writtenGroupOf({ service }: NamedService): string | undefined {
  * Returns an affinity for the services that share a local volume. A service is left out if the name of one of its
  * volumes has a template, because its replicas are then meant for several nodes.
  */
-function volumeAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
-  const uses = members
+function volumeAffinities(namedServices: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
+  const uses = namedServices
     .filter(
-      (member) =>
-        staysWithData(member, deployTarget) && !volumesOf(member, deployTarget).some((name) => name.includes('{{')),
+      (namedService) =>
+        staysWithData(namedService, deployTarget) &&
+        !volumesOf(namedService, deployTarget).some((name) => name.includes('{{')),
     )
-    .flatMap((member) => volumesOf(member, deployTarget).map((volume) => ({ volume, member })));
+    .flatMap((namedService) => volumesOf(namedService, deployTarget).map((volume) => ({ volume, namedService })));
   return [...Map.groupBy(uses, ({ volume }) => volume)]
-    .map(([volume, users]) => ({ members: users.map(({ member }) => member), cause: `volume ${volume}` }))
-    .filter((affinity) => affinity.members.some((member) => hasComposeDefaults(member, deployTarget)));
+    .map(([volume, users]) => ({
+      namedServices: users.map(({ namedService }) => namedService),
+      cause: `volume ${volume}`,
+    }))
+    .filter((affinity) =>
+      affinity.namedServices.some((namedService) => hasComposeDefaults(namedService, deployTarget)),
+    );
 }
 
 /**
  * Returns an affinity for each sidecar and the service whose network it uses. There is none if either is spread over
  * several nodes: a global service, for example, is on the sidecar's node anyway.
  */
-function sidecarAffinities(members: readonly NamedService[]): readonly Affinity[] {
-  return members.flatMap((member) => {
-    const owner = ownerOf(member);
-    if (owner === undefined || isSpread(owner) || isSpread(member)) return [];
-    return { members: [owner, member], cause: `the network of ${owner.name}` };
+function sidecarAffinities(namedServices: readonly NamedService[]): readonly Affinity[] {
+  return namedServices.flatMap((namedService) => {
+    const owner = ownerOf(namedService);
+    if (owner === undefined || isSpread(owner) || isSpread(namedService)) return [];
+    return { namedServices: [owner, namedService], cause: `the network of ${owner.name}` };
   });
 }
 
@@ -142,13 +150,17 @@ function sidecarAffinities(members: readonly NamedService[]): readonly Affinity[
  * Returns an affinity for each service with `network_mode: host` and the services that it may reach at localhost. The
  * host's network does not resolve service names, so localhost is the usual way to reach the others.
  */
-function loopbackAffinities(members: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
-  const free = members.filter((member) => isFree(member, deployTarget));
+function loopbackAffinities(namedServices: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
+  const free = namedServices.filter((namedService) => isFree(namedService, deployTarget));
   const onHost = free.filter(({ service }) => service.network_mode === 'host');
   const listening = free.filter(({ service }) => service.ports?.some(({ host_ip = '' }) => LOOPBACK.test(host_ip)));
-  return onHost.map((member) => {
-    const needed = onHost.filter(({ name }) => member.service.depends_on?.[name] !== undefined);
-    return { members: [member, ...listening, ...needed], cause: "the machine's loopback address", isPreferred: true };
+  return onHost.map((namedService) => {
+    const needed = onHost.filter(({ name }) => namedService.service.depends_on?.[name] !== undefined);
+    return {
+      namedServices: [namedService, ...listening, ...needed],
+      cause: "the machine's loopback address",
+      isPreferred: true,
+    };
   });
 }
 
@@ -158,52 +170,60 @@ function loopbackAffinities(members: readonly NamedService[], deployTarget: Depl
  * constraints are, because the proxy would not find it on another node.
  */
 function socketAffinities(
-  members: readonly NamedService[],
+  namedServices: readonly NamedService[],
   deployTarget: DeployTarget,
   { proxies, remarks }: { readonly proxies: Proxies; readonly remarks: Remarks },
 ): readonly Affinity[] {
   const readers = proxies.readers.filter((reader) => !isSpread(reader));
   if (readers.length === 0) return [];
-  const joins = (member: NamedService): boolean =>
-    isFree(member, deployTarget) ||
-    (proxies.isBackend(member) && !isSpread(member) && hasComposeDefaults(member, deployTarget));
-  const others = members.filter(({ name }) => !proxies.readers.some((reader) => reader.name === name));
+  const joins = (namedService: NamedService): boolean =>
+    isFree(namedService, deployTarget) ||
+    (proxies.isBackend(namedService) && !isSpread(namedService) && hasComposeDefaults(namedService, deployTarget));
+  const others = namedServices.filter(({ name }) => !proxies.readers.some((reader) => reader.name === name));
   proxies.noteMissed(
-    others.filter((member) => !joins(member)),
+    others.filter((namedService) => !joins(namedService)),
     remarks,
   );
   const all = [...readers, ...others.filter(joins)];
-  if (!all.some((member) => hasComposeDefaults(member, deployTarget))) return [];
+  if (!all.some((namedService) => hasComposeDefaults(namedService, deployTarget))) return [];
   const cause = `the engine whose socket ${readers[0]?.name} reads`;
-  const backends = all.filter((member) => proxies.isBackend(member));
+  const backends = all.filter((namedService) => proxies.isBackend(namedService));
   // If several services read the socket, such as a proxy and a log collector, the Compose file does not tell which one
   // is the proxy. Then only the backends must share a node, and the readers join them if they can.
   const certain = readers.length === 1 ? [...readers, ...backends] : backends;
   return [
-    { members: certain, cause },
-    { members: all, cause, isPreferred: true },
+    { namedServices: certain, cause },
+    { namedServices: all, cause, isPreferred: true },
   ];
 }
 
 /** Whether the service has the Compose defaults, and the Compose file leaves the choice of its node open. */
-function isFree(member: NamedService, deployTarget: DeployTarget): boolean {
-  const hasOwnVolumes = volumesOf(member, deployTarget).some((name) => name.includes('{{'));
-  return !isSpread(member) && !isConstrained(member) && !hasOwnVolumes && hasComposeDefaults(member, deployTarget);
+function isFree(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const hasOwnVolumes = volumesOf(namedService, deployTarget).some((name) => name.includes('{{'));
+  return (
+    !isSpread(namedService) &&
+    !isConstrained(namedService) &&
+    !hasOwnVolumes &&
+    hasComposeDefaults(namedService, deployTarget)
+  );
 }
 
 /**
- * Merges services with affinities into groups. Every service is in exactly one group, perhaps alone. The members of a
+ * Merges services with affinities into groups. Every service is in exactly one group, perhaps alone. The services of a
  * group are sorted by name.
  */
 function mergeIntoGroups(
-  members: readonly NamedService[],
+  namedServices: readonly NamedService[],
   affinities: readonly Affinity[],
-  nodesOf: (member: NamedService) => readonly Node[],
+  nodesOf: (namedService: NamedService) => readonly Node[],
 ): readonly Group[] {
   const groups = new Map<string, Group>(
-    members.map((member) => [member.name, { members: [member], causes: new Set(), nodes: nodesOf(member) }]),
+    namedServices.map((namedService) => [
+      namedService.name,
+      { namedServices: [namedService], causes: new Set(), nodes: nodesOf(namedService) },
+    ]),
   );
-  for (const { members: tied, cause, isPreferred } of affinities) {
+  for (const { namedServices: tied, cause, isPreferred } of affinities) {
     const group = groups.get(tied[0]?.name ?? '');
     for (const { name } of tied) {
       const other = groups.get(name);
@@ -212,13 +232,13 @@ function mergeIntoGroups(
       const nodes = group.nodes.filter((node) => allowed.has(node));
       if (isPreferred === true && nodes.length === 0) continue;
       group.nodes = nodes;
-      group.members.push(...other.members);
+      group.namedServices.push(...other.namedServices);
       for (const one of [...other.causes, cause]) group.causes.add(one);
-      for (const member of other.members) groups.set(member.name, group);
+      for (const namedService of other.namedServices) groups.set(namedService.name, group);
     }
   }
   const all = [...new Set(groups.values())];
-  for (const group of all) group.members.sort((a, b) => compareTexts(a.name, b.name));
+  for (const group of all) group.namedServices.sort((a, b) => compareTexts(a.name, b.name));
   return all;
 }
 
@@ -239,38 +259,38 @@ function nodesMeeting(
 }
 
 /** Narrows the nodes to the node that has the service's volumes. Without recorded volumes, all nodes remain. */
-function withItsData(nodes: readonly Node[], member: NamedService, deployTarget: DeployTarget): readonly Node[] {
-  const records = recordsOf([member], deployTarget);
+function withItsData(nodes: readonly Node[], namedService: NamedService, deployTarget: DeployTarget): readonly Node[] {
+  const records = recordsOf([namedService], deployTarget);
   return nodes.filter(({ id }) => records.every(({ nodeId }) => nodeId === id));
 }
 
 /**
- * The swarm's records of the members' volumes, which name the node of each. Volumes on nodes that have left the swarm
+ * The swarm's records of the services' volumes, which name the node of each. Volumes on nodes that have left the swarm
  * are skipped, because `swarmctl cluster doctor` reports them.
  */
-function recordsOf(members: readonly NamedService[], deployTarget: DeployTarget): readonly DataRecord[] {
-  const volumes = new Set(members.flatMap((member) => volumesOf(member, deployTarget)));
+function recordsOf(namedServices: readonly NamedService[], deployTarget: DeployTarget): readonly DataRecord[] {
+  const volumes = new Set(namedServices.flatMap((namedService) => volumesOf(namedService, deployTarget)));
   return deployTarget.records.filter(({ volume, nodeId }) => volumes.has(volume) && deployTarget.hostnames.has(nodeId));
 }
 
-/** Refuses a group whose members, or whose volumes, are bound to different nodes. */
+/** Refuses a group whose services, or whose volumes, are bound to different nodes. */
 function checkOneNode(
   group: Group,
-  nodesOf: (member: NamedService) => readonly Node[],
+  nodesOf: (namedService: NamedService) => readonly Node[],
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): void {
   if (group.nodes.length > 0 || deployTarget.nodes.length === 0) return;
-  const names = listOf(group.members.map(({ name }) => name));
+  const names = listOf(group.namedServices.map(({ name }) => name));
   const requirement =
-    group.members.length === 1
+    group.namedServices.length === 1
       ? 'it must run beside its proxy'
       : `${names} need one node, because they share ${listOf([...group.causes])}`;
   let allowed = deployTarget.nodes;
   let narrowestService: string | undefined;
-  for (const member of group.members) {
-    const { name } = member;
-    const own = nodesOf(member);
+  for (const namedService of group.namedServices) {
+    const { name } = namedService;
+    const own = nodesOf(namedService);
     const common = allowed.filter((node) => own.includes(node));
     if (common.length === 0) {
       const text = `${requirement}, but ${name} may run only on ${nodeNames(own)}, and ${narrowestService} only on ${nodeNames(allowed)}`;
@@ -282,7 +302,7 @@ function checkOneNode(
     if (common.length < allowed.length) narrowestService = name;
     allowed = common;
   }
-  const records = recordsOf(group.members, deployTarget);
+  const records = recordsOf(group.namedServices, deployTarget);
   const target = allowed.find(({ id }) => records.some(({ nodeId }) => nodeId === id)) ?? allowed[0];
   const elsewhere = records.filter(({ nodeId }) => nodeId !== target?.id);
   if (target === undefined || elsewhere[0] === undefined) return;
@@ -293,11 +313,11 @@ function checkOneNode(
       : `${held.volume} is on ${nodeName(target)}`;
   const move = commandLine(argv`swarmctl data move ${elsewhere.map(({ volume }) => volume)} --to ${nodeName(target)}`);
   const text = `${requirement}, but volume ${elsewhere[0].volume} is on ${deployTarget.hostnames.get(elsewhere[0].nodeId)}, and ${reason}`;
-  remarks.refuse(`services.${narrowestService ?? group.members[0]?.name}`, `${text}: first run ${move}`);
+  remarks.refuse(`services.${narrowestService ?? group.namedServices[0]?.name}`, `${text}: first run ${move}`);
 }
 
-function volumesOf(member: NamedService, deployTarget: DeployTarget): readonly string[] {
-  return [...new Set(pinningVolumesOf(member, deployTarget).map(({ name }) => name))];
+function volumesOf(namedService: NamedService, deployTarget: DeployTarget): readonly string[] {
+  return [...new Set(pinningVolumesOf(namedService, deployTarget).map(({ name }) => name))];
 }
 
 function constraintsIn(service: StackService | undefined): readonly string[] {

@@ -6,12 +6,12 @@ import type { Remarks } from './remarks.js';
  * Translates `devices`, `gpus`, `privileged` and `pid` into container labels, because a swarm's spec has no fields for
  * them.
  */
-export function hardwareLabels(member: NamedService, remarks: Remarks): Named<string | undefined> {
+export function hardwareLabels(namedService: NamedService, remarks: Remarks): Named<string | undefined> {
   return {
-    [DEVICES_LABEL]: devicesOf(member, remarks).join(',') || undefined,
-    [GPUS_LABEL]: gpusOf(member, remarks),
-    [PRIVILEGED_LABEL]: member.service.privileged === true ? 'true' : undefined,
-    [PID_LABEL]: pidOf(member, remarks),
+    [DEVICES_LABEL]: devicesOf(namedService, remarks).join(',') || undefined,
+    [GPUS_LABEL]: gpusOf(namedService, remarks),
+    [PRIVILEGED_LABEL]: namedService.service.privileged === true ? 'true' : undefined,
+    [PID_LABEL]: pidOf(namedService, remarks),
   };
 }
 

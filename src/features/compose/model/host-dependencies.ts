@@ -44,16 +44,17 @@ const LOCAL_LOG_DRIVERS = ['syslog', 'fluentd', 'gelf'];
  * addresses of ports are handled by `pinnedNodeOf`.
  */
 export function hostDependencyConstraints(
-  member: NamedService,
+  namedService: NamedService,
   group: PlacementGroup,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): readonly string[] {
-  const cause = hostDependencyOf(member, deployTarget);
-  if (cause === undefined || namesItsNode(member) || pinnedNodeOf(member, deployTarget) !== undefined) return [];
-  const key = `services.${member.name}`;
-  const isPlaced = isSpread(member) || isConstrained(member);
-  const nodeId = isPlaced ? undefined : nodeForDependency(member, group, deployTarget);
+  const cause = hostDependencyOf(namedService, deployTarget);
+  if (cause === undefined || namesItsNode(namedService) || pinnedNodeOf(namedService, deployTarget) !== undefined)
+    return [];
+  const key = `services.${namedService.name}`;
+  const isPlaced = isSpread(namedService) || isConstrained(namedService);
+  const nodeId = isPlaced ? undefined : nodeForDependency(namedService, group, deployTarget);
   const remedy = 'to choose its node, write a constraint on node.hostname';
   if (nodeId !== undefined) {
     const text = `runs only on ${deployTarget.hostnames.get(nodeId)}, because it uses`;
@@ -69,32 +70,34 @@ export function hostDependencyConstraints(
 }
 
 function nodeForDependency(
-  member: NamedService,
-  { members, nodes }: PlacementGroup,
+  namedService: NamedService,
+  { namedServices, nodes }: PlacementGroup,
   deployTarget: DeployTarget,
 ): string | undefined {
   if (deployTarget.takeoverContainers !== undefined) return projectNodeIdOf(deployTarget);
-  const earlier = deployedPinOf(member, deployTarget);
+  const earlier = deployedPinOf(namedService, deployTarget);
   const id =
-    earlier ?? members.map((one) => deployedPinOf(one, deployTarget)).find(Boolean) ?? projectNodeIdOf(deployTarget);
+    earlier ??
+    namedServices.map((one) => deployedPinOf(one, deployTarget)).find(Boolean) ??
+    projectNodeIdOf(deployTarget);
   const node = nodes.find((one) => one.id === id);
   if (node === undefined) return undefined;
   if (earlier !== undefined) return id;
   // Deployed services are pinned only with --new-defaults, because their tasks may have to move.
   const mayMove =
-    deployTarget.wantsNewDefaults === true || members.every((one) => deployedAs(one, deployTarget) === undefined);
+    deployTarget.wantsNewDefaults === true || namedServices.every((one) => deployedAs(one, deployTarget) === undefined);
   return mayMove && acceptsTasks(node) && hasAbility(node, CONTAINERS_ABILITY) ? id : undefined;
 }
 
 /** Names what the service needs of its machine, for a message. Undefined if it needs nothing. */
-function hostDependencyOf(member: NamedService, deployTarget: DeployTarget): string | undefined {
-  const { name, service } = member;
+function hostDependencyOf(namedService: NamedService, deployTarget: DeployTarget): string | undefined {
+  const { name, service } = namedService;
   if (deployTarget.isPreview === true) return undefined;
   const address = hostAddressIn(service);
   if (address !== undefined || deployTarget.adopted?.services.includes(name) !== true) return address;
   // An image that is named by its id exists only on the project's node. That is no reason to pin a service that stays
   // with its volumes, because `swarmctl data move` takes the image along.
-  const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(member, deployTarget);
+  const needsNodesImage = service.image?.startsWith('sha256:') === true && !staysWithData(namedService, deployTarget);
   return machinePartOf(service) ?? (needsNodesImage ? 'an image that no registry has' : undefined);
 }
 
@@ -122,7 +125,7 @@ function logsToMachine({ logging: { driver = '', options = {} } = {} }: ProjectS
 
 /** The services that share a node, and the nodes that their constraints and volumes allow. */
 export interface PlacementGroup {
-  readonly members: readonly NamedService[];
+  readonly namedServices: readonly NamedService[];
   readonly nodes: readonly Node[];
 }
 
@@ -132,15 +135,16 @@ export interface PlacementGroup {
  * node.
  */
 export function hostPortConstraints(
-  member: NamedService,
+  namedService: NamedService,
   group: PlacementGroup,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): readonly string[] {
-  const isPlaced = isSpread(member) || isConstrained(member) || pinnedNodeOf(member, deployTarget) !== undefined;
-  if (hostPortsOf(member).length === 0 || isPlaced) return [];
-  const key = `services.${member.name}`;
-  const nodeId = needsSeveralNodes(member) ? undefined : nodeForPorts(member, group, deployTarget);
+  const isPlaced =
+    isSpread(namedService) || isConstrained(namedService) || pinnedNodeOf(namedService, deployTarget) !== undefined;
+  if (hostPortsOf(namedService).length === 0 || isPlaced) return [];
+  const key = `services.${namedService.name}`;
+  const nodeId = needsSeveralNodes(namedService) ? undefined : nodeForPorts(namedService, group, deployTarget);
   if (nodeId !== undefined) {
     const text = `runs only on ${deployTarget.hostnames.get(nodeId)}, because it uses`;
     if (deployTarget.nodes.length > 1) remarks.note('home', key, text, { about: 'a port with mode: host' });
@@ -155,17 +159,19 @@ export function hostPortConstraints(
 }
 
 function nodeForPorts(
-  member: NamedService,
-  { members, nodes }: PlacementGroup,
+  namedService: NamedService,
+  { namedServices, nodes }: PlacementGroup,
   deployTarget: DeployTarget,
 ): string | undefined {
-  const earlier = members.map((one) => deployedPinOf(one, deployTarget));
+  const earlier = namedServices.map((one) => deployedPinOf(one, deployTarget));
   const id = earlier.find(Boolean) ?? projectNodeIdOf(deployTarget);
   const node = nodes.find((one) => one.id === id);
   if (node === undefined) return undefined;
-  if (deployedPinOf(member, deployTarget) === id) return id;
+  if (deployedPinOf(namedService, deployTarget) === id) return id;
   const takesTasks = node.spec?.availability === NodeSpec_Availability.ACTIVE && hasAbility(node, CONTAINERS_ABILITY);
-  return takesTasks && members.every((one) => mayMove(one, deployTarget)) && !isPortTaken(member, deployTarget)
+  return takesTasks &&
+    namedServices.every((one) => mayMove(one, deployTarget)) &&
+    !isPortTaken(namedService, deployTarget)
     ? id
     : undefined;
 }
@@ -174,10 +180,10 @@ function nodeForPorts(
  * Whether a new constraint may move the service to another node. A deployed service may not be moved if it has local
  * volumes, or host ports whose clients know the node's address.
  */
-function mayMove(member: NamedService, deployTarget: DeployTarget): boolean {
-  const deployed = deployedAs(member, deployTarget);
+function mayMove(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const deployed = deployedAs(namedService, deployTarget);
   if (deployed === undefined) return true;
-  return localVolumesOf(member).length === 0 && heldPortsOf(deployed).length === 0;
+  return localVolumesOf(namedService).length === 0 && heldPortsOf(deployed).length === 0;
 }
 
 /** Whether two tasks of the service may run at once. They cannot share a node, because they need the same host port. */
@@ -186,14 +192,14 @@ function needsSeveralNodes({ service }: NamedService): boolean {
   return replicasOf(service) > 1 || [update_config?.order, rollback_config?.order].includes('start-first');
 }
 
-function isPortTaken(member: NamedService, { services }: DeployTarget): boolean {
+function isPortTaken(namedService: NamedService, { services }: DeployTarget): boolean {
   const keyOf = ({ published, protocol = 'tcp' }: Port): string => `${published}/${protocol.toUpperCase()}`;
-  const others = Object.entries(member.project.services).filter(([name]) => name !== member.name);
+  const others = Object.entries(namedService.project.services).filter(([name]) => name !== namedService.name);
   const taken = [
     ...services.flatMap(heldPortsOf).map((port) => `${port.publishedPort}/${PortConfig_Protocol[port.protocol]}`),
     ...others.flatMap(([, service]) => hostPortsOf({ service })).map(keyOf),
   ];
-  return hostPortsOf(member).some((port) => taken.includes(keyOf(port)));
+  return hostPortsOf(namedService).some((port) => taken.includes(keyOf(port)));
 }
 
 function hostPortsOf({ service: { ports = [], network_mode } }: Pick<NamedService, 'service'>): readonly Port[] {

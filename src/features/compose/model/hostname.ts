@@ -20,10 +20,14 @@ const NAME = /^[\w-]{1,50}$/;
  * resolves only once a task is healthy. So a new service with one replica gets a hostname that begins with its name. A
  * service that was deployed without such a hostname gets none, because adding it would replace the task.
  */
-export function hostnameOf(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): string | undefined {
-  const { name, service } = member;
-  const hostname = service.hostname ?? (getsOwnHostname(member, deployTarget) ? name + DOMAIN : undefined);
-  if (ownsAddress(member, deployTarget)) return hostname;
+export function hostnameOf(
+  namedService: NamedService,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): string | undefined {
+  const { name, service } = namedService;
+  const hostname = service.hostname ?? (getsOwnHostname(namedService, deployTarget) ? name + DOMAIN : undefined);
+  if (ownsAddress(namedService, deployTarget)) return hostname;
   const check = service.healthcheck?.disable === true ? '' : (service.healthcheck?.test?.join(' ') ?? '');
   const asked = [...check.matchAll(/(?<=\/\/)[\w.-]+|[\w.-]+(?=:\d)/g)].map(([host]) => host);
   const aliases = Object.values(service.networks ?? {}).flatMap((attachment) => attachment?.aliases ?? []);
@@ -40,11 +44,11 @@ export function hostnameOf(member: NamedService, deployTarget: DeployTarget, rem
   return hostname;
 }
 
-function getsOwnHostname(member: NamedService, deployTarget: DeployTarget): boolean {
-  const { name, service } = member;
-  const runsOnce = isJob(member) || service.deploy?.labels?.[CRON_LABEL] !== undefined;
+function getsOwnHostname(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const { name, service } = namedService;
+  const runsOnce = isJob(namedService) || service.deploy?.labels?.[CRON_LABEL] !== undefined;
   if (runsOnce || isGlobal(service) || replicasOf(service) > 1 || service.network_mode !== undefined) return false;
-  return deployedAs(member, deployTarget) === undefined
+  return deployedAs(namedService, deployTarget) === undefined
     ? NAME.test(name)
-    : deployedContainer(member, deployTarget)?.hostname === name + DOMAIN;
+    : deployedContainer(namedService, deployTarget)?.hostname === name + DOMAIN;
 }

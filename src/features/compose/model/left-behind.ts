@@ -14,7 +14,7 @@ import { payloadMounts } from './adopted.js';
 import type { MatchedContainer } from './adoption.js';
 import { localVolumesOf } from './mounts.js';
 import type { DeployTarget } from './placement.js';
-import { membersOf, type Project } from './project.js';
+import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -26,7 +26,8 @@ export type LargeFiles = 'keep' | 'discard' | undefined;
 const NAMED_PATHS_MAX = 10;
 
 /** A container that a takeover removes. Its log and its files outside volumes do not go to the stack. */
-type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'> & Partial<Pick<MatchedContainer, 'member'>>;
+type RemovedContainer = Pick<MatchedContainer, 'container' | 'details'> &
+  Partial<Pick<MatchedContainer, 'namedService'>>;
 
 /**
  * Returns the error text that asks the user to choose with `--large-files`. Undefined if no container has large files
@@ -76,9 +77,9 @@ export function leftBehindLines(
   ];
 }
 
-function linesOf({ container: { name }, details, member }: RemovedContainer): string[] {
+function linesOf({ container: { name }, details, namedService }: RemovedContainer): string[] {
   // Compose copies a secret or config from `content` or `environment` into the container.
-  const provided = member === undefined ? [] : payloadMounts(member).map(({ target }) => cleanPath(target));
+  const provided = namedService === undefined ? [] : payloadMounts(namedService).map(({ target }) => cleanPath(target));
   const directories = lackingDirectories(details, provided);
   const { isListUnknown, isSizeUnknown } = details.ownFiles ?? {};
   const lines = [
@@ -161,10 +162,10 @@ export function noteLeftVolumes(
   remarks: Remarks,
 ): void {
   if (takeoverContainers === undefined) return;
-  const members = membersOf(project);
-  const mounted = new Set(members.flatMap(localVolumesOf).map(({ name }) => name));
+  const namedServices = namedServicesOf(project);
+  const mounted = new Set(namedServices.flatMap(localVolumesOf).map(({ name }) => name));
   const unmounted = records.filter(({ volume }) => !mounted.has(volume));
-  for (const { name, service } of members) {
+  for (const { name, service } of namedServices) {
     const targets = (service.volumes ?? []).map(({ target }) => cleanPath(target));
     for (const { volume, nodeId, uses } of unmounted) {
       const use = uses.find((one) => one.service === `${project.name}_${name}` && targets.includes(one.target));

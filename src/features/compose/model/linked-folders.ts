@@ -63,8 +63,8 @@ function mountsOfStack(stack: string, { services, records }: DeployTarget): read
  */
 function bindFor(linkedPath: string, mounts: readonly VolumeMount[], binds: readonly Bind[]): Bind | undefined {
   const hasTarget = (bind: Bind, { target }: VolumeMount): boolean => target === bind.mount.target;
-  const hasService = ({ member }: Bind, { service }: VolumeMount): boolean =>
-    service === `${member.project.name}_${member.name}`;
+  const hasService = ({ namedService }: Bind, { service }: VolumeMount): boolean =>
+    service === `${namedService.project.name}_${namedService.name}`;
   const alike = binds
     .filter(({ path }) => path !== '.' && linkedPath.endsWith(`/${path.replace(/^(\.\.\/)+/, '')}`))
     .sort((a, b) => b.path.length - a.path.length);

@@ -278,10 +278,13 @@ function needsThisNode(
   deployTarget: DeployTarget,
   isNew: (volume: Declared) => boolean,
 ): boolean {
-  if (users.length === 1 || users.some((member) => hasComposeDefaults(member, deployTarget))) return false;
-  if (users.some((member) => pinnedNodeOf(member, deployTarget)?.nodeId === deployTarget.nodeId)) return true;
-  const isFree = users.every((member) => !isConstrained(member) && pinningVolumesOf(member, deployTarget).every(isNew));
-  return isFree && users.some((member) => pinningVolumesOf(member, deployTarget).length > 1);
+  if (users.length === 1 || users.some((namedService) => hasComposeDefaults(namedService, deployTarget))) return false;
+  if (users.some((namedService) => pinnedNodeOf(namedService, deployTarget)?.nodeId === deployTarget.nodeId))
+    return true;
+  const isFree = users.every(
+    (namedService) => !isConstrained(namedService) && pinningVolumesOf(namedService, deployTarget).every(isNew),
+  );
+  return isFree && users.some((namedService) => pinningVolumesOf(namedService, deployTarget).length > 1);
 }
 
 /**

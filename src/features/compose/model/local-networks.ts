@@ -2,7 +2,7 @@ import type { LocalNetwork, NodeInventory } from '../../../api/index.js';
 import { argv, commandLine, listOf, type Argv } from '../../../base/index.js';
 import type { FoundProject } from './found-projects.js';
 import type { DeployTarget } from './placement.js';
-import { membersOf, type Project } from './project.js';
+import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -10,7 +10,7 @@ import type { Remarks } from './remarks.js';
  * commands that replace it by an overlay network.
  */
 export function checkExternalBridges(project: Project, deployTarget: DeployTarget, remarks: Remarks): void {
-  const used = new Set(membersOf(project).flatMap(({ service }) => Object.keys(service.networks ?? {})));
+  const used = new Set(namedServicesOf(project).flatMap(({ service }) => Object.keys(service.networks ?? {})));
   for (const [key, { name, external }] of Object.entries(project.networks ?? {})) {
     if (external !== true || !used.has(key)) continue;
     // The bridge is usually harmless if the swarm has a network of the same name. In a takeover it is refused even

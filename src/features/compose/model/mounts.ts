@@ -94,11 +94,11 @@ export function mountsOf({ name, service }: NamedService, remarks = new Remarks(
  * @param createsSource tells whether the node may create the missing source of a bind mount.
  */
 export function translateMounts(
-  member: NamedService,
+  namedService: NamedService,
   createsSource: (mount: Mount) => boolean,
   remarks: Remarks,
 ): readonly object[] {
-  return mountsOf(member, remarks).map((mount) => {
+  return mountsOf(namedService, remarks).map((mount) => {
     return {
       ...picked(mount, ['type', 'source', 'target', 'read_only', 'volume']),
       bind: { ...picked(mount.bind, ['propagation']), ...(createsSource(mount) && { create_host_path: true }) },

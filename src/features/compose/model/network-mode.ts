@@ -31,16 +31,16 @@ export function ownerOf({ service, project }: NamedService): NamedService | unde
  * that a swarm lacks. `host` and `bridge` need neither, because they become networks of the stack file.
  */
 export function networkModeSettings(
-  member: NamedService,
+  namedService: NamedService,
   remarks: Remarks,
 ): { readonly labels: Named<string>; readonly constraints: readonly string[] } {
-  const { name, service, project } = member;
+  const { name, service, project } = namedService;
   const mode = service.network_mode;
   const settings = (value: string) => ({ labels: { [NETWORK_MODE_LABEL]: value }, constraints: [KNOWS_MODES] });
   if (mode === 'none') return settings(mode);
-  const owner = ownerOf(member);
+  const owner = ownerOf(namedService);
   if (owner !== undefined) {
-    checkSidecar(member, owner, remarks);
+    checkSidecar(namedService, owner, remarks);
     const health = service.depends_on?.[owner.name]?.condition === 'service_healthy' ? ':healthy' : '';
     return settings(`service:${project.name}_${owner.name}${health}`);
   }
@@ -54,15 +54,15 @@ export function networkModeSettings(
   return { labels: {}, constraints: [] };
 }
 
-function checkSidecar(member: NamedService, owner: NamedService, remarks: Remarks): void {
-  const { name, service } = member;
+function checkSidecar(namedService: NamedService, owner: NamedService, remarks: Remarks): void {
+  const { name, service } = namedService;
   for (const key of OWNERS_KEYS.filter((one) => Object.keys(service[one] ?? {}).length > 0)) {
     remarks.refuse(`services.${name}.${key}`, `the service uses the network of ${owner.name}: move the key there`);
   }
   const key = `services.${name}.network_mode`;
   if (isJob(owner))
     remarks.refuse(key, `${owner.name} is a job, whose network ends with it: name a service that runs on`);
-  const spread = isGlobal(owner.service) ? undefined : [member, owner].find(isSpread);
+  const spread = isGlobal(owner.service) ? undefined : [namedService, owner].find(isSpread);
   if (spread === undefined) return;
   const remedy = `remove mode, preferences and max_replicas_per_node there, or make ${owner.name} global`;
   remarks.refuse(

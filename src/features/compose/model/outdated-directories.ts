@@ -6,7 +6,7 @@ import { containersOfStack } from './folder-roots.js';
 import { settingText } from './folder-settings.js';
 import { hostPathsOf, isWithin } from './mounts.js';
 import { pinnedNodeOf, type DeployTarget } from './placement.js';
-import { membersOf, type Project } from './project.js';
+import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** A directory of a node that a deployment mounts. */
@@ -26,10 +26,10 @@ export function newDirectories(
   ofFolders: readonly MountedDirectory[],
   deployTarget: DeployTarget,
 ): readonly MountedDirectory[] {
-  const others = membersOf(project).flatMap((member) =>
-    hostPathsOf(member)
+  const others = namedServicesOf(project).flatMap((namedService) =>
+    hostPathsOf(namedService)
       .filter((path) => !ofFolders.some(({ directory }) => isWithin(path, directory)))
-      .map((directory) => ({ directory, nodeId: pinnedNodeOf(member, deployTarget)?.nodeId, isChosen: true })),
+      .map((directory) => ({ directory, nodeId: pinnedNodeOf(namedService, deployTarget)?.nodeId, isChosen: true })),
   );
   const deployed = containersOfStack(project.name, deployTarget)
     .flatMap(({ mounts }) => mounts)

@@ -13,17 +13,17 @@ const EXECUTABLE = 0o555;
  * permission, and adding it would replace the tasks.
  */
 export function payloadMountsOf(
-  member: NamedService,
+  namedService: NamedService,
   kind: 'secrets' | 'configs',
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): readonly object[] {
-  const deployed = deployedContainer(member, deployTarget)?.[kind] ?? [];
-  return (member.service[kind] ?? []).map((use, at) => {
+  const deployed = deployedContainer(namedService, deployTarget)?.[kind] ?? [];
+  return (namedService.service[kind] ?? []).map((use, at) => {
     const { source, target = source, mode } = use;
     if (mode !== undefined) return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
-    const key = `services.${member.name}.${kind}.${at}`;
-    const { fileMode = READABLE } = member.project[kind]?.[source] ?? {};
+    const key = `services.${namedService.name}.${kind}.${at}`;
+    const { fileMode = READABLE } = namedService.project[kind]?.[source] ?? {};
     const earlier = deployed.flatMap(({ target: { case: type, value } }) =>
       type === 'file' && value.name === target ? value : [],
     )[0];

@@ -85,7 +85,7 @@ export interface DeployTarget {
 }
 
 /** Gives the tasks of a deployed service of the project. */
-export type TasksOf = (member: NamedService) => readonly Task[];
+export type TasksOf = (namedService: NamedService) => readonly Task[];
 
 /** Paths that every node has, and that therefore pin no service. */
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
@@ -109,19 +109,19 @@ const LOOPBACK = /^(127\.|::1$)/;
  * chosen.
  */
 export function pinnedNodeOf(
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
 ): { readonly nodeId: string; readonly cause: string } | undefined {
-  const { service } = member;
-  const own = projectPathOf(member, deployTarget);
+  const { service } = namedService;
+  const own = projectPathOf(namedService, deployTarget);
   if (own !== undefined) return { nodeId: deployTarget.nodeId, cause: own };
-  if (isSpread(member) || isConstrained(member)) return undefined;
-  const usual = deployedPinOf(member, deployTarget) ?? projectNodeIdOf(deployTarget);
-  const path = nodePathOf(member);
+  if (isSpread(namedService) || isConstrained(namedService)) return undefined;
+  const usual = deployedPinOf(namedService, deployTarget) ?? projectNodeIdOf(deployTarget);
+  const path = nodePathOf(namedService);
   if (path !== undefined) return { nodeId: usual, cause: path };
   const addresses = (service.ports ?? []).filter(hasAddress).map(({ host_ip = '' }) => host_ip);
   if (addresses[0] === undefined) return undefined;
-  const holder = dataNodeOf(member, deployTarget);
+  const holder = dataNodeOf(namedService, deployTarget);
   const isThere = addresses.every((address) => LOOPBACK.test(address) || address === holder?.status?.addr);
   return { nodeId: holder !== undefined && isThere ? holder.id : usual, cause: addresses[0] };
 }
@@ -135,8 +135,8 @@ export function projectNodeIdOf({ projectNodeId, nodeId }: DeployTarget): string
  * The first host path that the service mounts, apart from those that every node has, such as /etc/localtime. Undefined
  * if there is none.
  */
-export function nodePathOf(member: NamedService): string | undefined {
-  return hostPathsOf(member).find((one) => !COMMON_PATHS.includes(one));
+export function nodePathOf(namedService: NamedService): string | undefined {
+  return hostPathsOf(namedService).find((one) => !COMMON_PATHS.includes(one));
 }
 
 /** Whether a constraint in the Compose file selects one node, by its id or hostname. */
@@ -148,17 +148,17 @@ export function namesItsNode({ service }: NamedService): boolean {
  * Whether the service must run on the node that has its local volumes. All replicas then share each volume, as under
  * Compose. That is not so if the Compose file spreads the replicas, or gives each node or task its own volume.
  */
-export function staysWithData(member: NamedService, deployTarget: DeployTarget): boolean {
-  const names = pinningVolumesOf(member, deployTarget).map(({ name }) => name);
-  return names.length > 0 && !names.some((name) => PER_NODE_OR_TASK.test(name)) && !isSpread(member);
+export function staysWithData(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const names = pinningVolumesOf(namedService, deployTarget).map(({ name }) => name);
+  return names.length > 0 && !names.some((name) => PER_NODE_OR_TASK.test(name)) && !isSpread(namedService);
 }
 
 /** The local volumes that keep a service on their node. */
 export function pinningVolumesOf(
-  member: NamedService,
+  namedService: NamedService,
   { unpinnedVolumes }: DeployTarget,
 ): ReturnType<typeof localVolumesOf> {
-  return localVolumesOf(member).filter(({ name }) => unpinnedVolumes?.has(name) !== true);
+  return localVolumesOf(namedService).filter(({ name }) => unpinnedVolumes?.has(name) !== true);
 }
 
 /** Whether the Compose file has any placement constraint for the service. */
@@ -178,32 +178,36 @@ const byName = cached((services: readonly Service[]) => new Map(services.map((on
 
 /** The container spec with which the service is deployed now. Undefined if the service is new. */
 export function deployedContainer(
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: Pick<DeployTarget, 'services'>,
 ): ContainerSpec | undefined {
-  return containerOfSpec(deployedAs(member, deployTarget)?.spec?.task);
+  return containerOfSpec(deployedAs(namedService, deployTarget)?.spec?.task);
 }
 
 /** The name of the service's deployed image, without a resolved digest. Empty if the service is new. */
-export function deployedImage(member: NamedService, deployTarget: Pick<DeployTarget, 'services'>): string {
-  return deployedAs(member, deployTarget)?.spec?.annotations?.labels[IMAGE_LABEL] ?? '';
+export function deployedImage(namedService: NamedService, deployTarget: Pick<DeployTarget, 'services'>): string {
+  return deployedAs(namedService, deployTarget)?.spec?.annotations?.labels[IMAGE_LABEL] ?? '';
 }
 
 /**
  * The service's placement constraints: those of the Compose file, followed by generated constraints for its pinned
  * node, its platform and its image.
  */
-export function constraintsOf(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
-  const { name, service } = member;
+export function constraintsOf(
+  namedService: NamedService,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): readonly string[] {
+  const { name, service } = namedService;
   const constraints = [...(service.deploy?.placement?.constraints ?? [])];
-  const pinned = pinnedNodeOf(member, deployTarget);
+  const pinned = pinnedNodeOf(namedService, deployTarget);
   if (pinned !== undefined) {
     constraints.push(`node.id==${pinned.nodeId}`);
     const text = `runs only on ${deployTarget.hostnames.get(pinned.nodeId)}, because it uses`;
     if (deployTarget.nodes.length > 1) remarks.note('home', `services.${name}`, text, { about: pinned.cause });
-    const earlier = deployedPinOf(member, deployTarget) ?? pinned.nodeId;
-    if (earlier !== pinned.nodeId && projectPathOf(member, deployTarget) !== undefined) {
-      const remedy = `deploy there, or move its files and run docker service rm ${member.project.name}_${name}`;
+    const earlier = deployedPinOf(namedService, deployTarget) ?? pinned.nodeId;
+    if (earlier !== pinned.nodeId && projectPathOf(namedService, deployTarget) !== undefined) {
+      const remedy = `deploy there, or move its files and run docker service rm ${namedService.project.name}_${name}`;
       remarks.refuse(
         `services.${name}.volumes`,
         `it uses files on ${deployTarget.hostnames.get(earlier)} now: ${remedy}`,
@@ -213,22 +217,23 @@ export function constraintsOf(member: NamedService, deployTarget: DeployTarget, 
   const [os = 'linux', architecture] = service.platform?.split('/') ?? [];
   if (os === 'windows') constraints.push('node.platform.os==windows');
   else if (os !== 'linux') remarks.refuse(`services.${name}.platform`, `no node runs ${os}: use an image for linux`);
-  const needed = architecture ?? (isBuiltForThisMachine(member) ? builtArchitecture(member, deployTarget) : undefined);
+  const needed =
+    architecture ?? (isBuiltForThisMachine(namedService) ? builtArchitecture(namedService, deployTarget) : undefined);
   if (architecture === undefined && needed !== undefined && hasOtherArchitecture(deployTarget, needed)) {
     const remedy = 'for other nodes, list their platforms under build.platforms, and name a registry in image';
     remarks.note('architecture', `services.${name}`, `runs only on ${engineArchitecture(needed)}`, { remedy });
   }
   constraints.push(
-    ...(needed === undefined ? copiedArchitecture(member, deployTarget, remarks) : [onArchitecture(needed)]),
+    ...(needed === undefined ? copiedArchitecture(namedService, deployTarget, remarks) : [onArchitecture(needed)]),
   );
-  if (isSwarmImage(repositoryFor(member) ?? '')) constraints.push(TAKES_IMAGES);
+  if (isSwarmImage(repositoryFor(namedService) ?? '')) constraints.push(TAKES_IMAGES);
   return constraints;
 }
 
-function builtArchitecture(member: NamedService, deployTarget: DeployTarget): string {
+function builtArchitecture(namedService: NamedService, deployTarget: DeployTarget): string {
   return (
-    deployTarget.builtArchitectures?.get(member.name) ??
-    earlierArchitecture(member, deployTarget) ??
+    deployTarget.builtArchitectures?.get(namedService.name) ??
+    earlierArchitecture(namedService, deployTarget) ??
     deployTarget.architecture
   );
 }
@@ -237,8 +242,8 @@ function builtArchitecture(member: NamedService, deployTarget: DeployTarget): st
  * The architecture to which the deployed service is constrained. The last such constraint counts, because generated
  * constraints follow those of the Compose file.
  */
-function earlierArchitecture(member: NamedService, deployTarget: DeployTarget): string | undefined {
-  const constraints = deployedAs(member, deployTarget)?.spec?.task?.placement?.constraints ?? [];
+function earlierArchitecture(namedService: NamedService, deployTarget: DeployTarget): string | undefined {
+  const constraints = deployedAs(namedService, deployTarget)?.spec?.task?.placement?.constraints ?? [];
   return constraints.flatMap((one) => /^node\.platform\.arch==(\w+)/.exec(one)?.[1] ?? []).at(-1);
 }
 
@@ -248,12 +253,16 @@ function earlierArchitecture(member: NamedService, deployTarget: DeployTarget): 
  * deployed without the constraint does not get it now: its tasks may be running well on such engines, or under
  * emulation.
  */
-function copiedArchitecture(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): readonly string[] {
-  const all = copiedArchitecturesOf(member, deployTarget.imageArchitectures)?.map(engineArchitecture);
-  const written = member.service.deploy?.placement?.constraints ?? [];
+function copiedArchitecture(
+  namedService: NamedService,
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): readonly string[] {
+  const all = copiedArchitecturesOf(namedService, deployTarget.imageArchitectures)?.map(engineArchitecture);
+  const written = namedService.service.deploy?.placement?.constraints ?? [];
   if (all === undefined || written.some((one) => one.includes('node.platform.arch'))) return [];
-  const deployed = deployedAs(member, deployTarget);
-  const earlier = earlierArchitecture(member, deployTarget);
+  const deployed = deployedAs(namedService, deployTarget);
+  const earlier = earlierArchitecture(namedService, deployTarget);
   // The image's architectures are unknown if this machine lacks the image, as in a plan without a build. The
   // architecture of the deployed constraint is used then, or else that of the manager.
   const [first = earlier ?? deployTarget.architecture] = all;
@@ -265,7 +274,7 @@ function copiedArchitecture(member: NamedService, deployTarget: DeployTarget, re
     const [text, remedy] = getsConstraint
       ? [`runs only on ${architecture}`, 'for other nodes, push the image to a registry and name it there']
       : ['other nodes may be unable to run its image', `add the constraint ${onArchitecture(architecture)}`];
-    remarks.note('architecture', `services.${member.name}`, text, { remedy });
+    remarks.note('architecture', `services.${namedService.name}`, text, { remedy });
   }
   return getsConstraint ? [onArchitecture(architecture)] : [];
 }
@@ -279,21 +288,24 @@ function onArchitecture(architecture: string): string {
   return `node.platform.arch==${engineArchitecture(architecture)}`;
 }
 
-function projectPathOf(member: NamedService, { directory, isRemote }: DeployTarget): string | undefined {
-  return isRemote === true ? undefined : hostPathsOf(member).find((path) => isWithin(path, directory));
+function projectPathOf(namedService: NamedService, { directory, isRemote }: DeployTarget): string | undefined {
+  return isRemote === true ? undefined : hostPathsOf(namedService).find((path) => isWithin(path, directory));
 }
 
 /** The node that has all recorded volumes of a service. Undefined if it has none, or if they are on several nodes. */
-function dataNodeOf(member: NamedService, { records, nodes }: DeployTarget): Node | undefined {
-  const service = { name: `${member.project.name}_${member.name}`, labels: member.service.deploy?.labels ?? {} };
-  const patterns = localVolumesOf(member).flatMap(({ name }) => volumePattern(name, '', service) ?? []);
+function dataNodeOf(namedService: NamedService, { records, nodes }: DeployTarget): Node | undefined {
+  const service = {
+    name: `${namedService.project.name}_${namedService.name}`,
+    labels: namedService.service.deploy?.labels ?? {},
+  };
+  const patterns = localVolumesOf(namedService).flatMap(({ name }) => volumePattern(name, '', service) ?? []);
   const own = records.filter(({ volume }) => patterns.some((pattern) => slotOfVolume(pattern, volume) !== undefined));
   return nodes.find(({ id }) => own.length > 0 && own.every(({ nodeId }) => nodeId === id));
 }
 
 /** The id of the node to which the deployed service is pinned by a `node.id` constraint. */
-export function deployedPinOf(member: NamedService, deployTarget: DeployTarget): string | undefined {
-  const constraints = deployedAs(member, deployTarget)?.spec?.task?.placement?.constraints ?? [];
+export function deployedPinOf(namedService: NamedService, deployTarget: DeployTarget): string | undefined {
+  const constraints = deployedAs(namedService, deployTarget)?.spec?.task?.placement?.constraints ?? [];
   return [...deployTarget.hostnames.keys()].find((id) => constraints.includes(`node.id==${id}`));
 }
 

@@ -17,7 +17,7 @@ import {
 } from './placement.js';
 import type { FoundFile } from './project-disk.js';
 import {
-  membersOf,
+  namedServicesOf,
   type Mount,
   type NamedService,
   type Payload,
@@ -59,11 +59,11 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
   const { deployTarget, checkout } = facts;
   const configs: Record<string, Payload> = { ...project.configs };
   const services: Record<string, ProjectService> = {};
-  for (const member of membersOf(project)) {
-    const { name, service } = member;
+  for (const namedService of namedServicesOf(project)) {
+    const { name, service } = namedService;
     const uses: PayloadUse[] = [];
     const volumes = (service.volumes ?? []).flatMap((mount) => {
-      const files = filesToSend({ member, mount }, facts, remarks);
+      const files = filesToSend({ namedService, mount }, facts, remarks);
       if (files === undefined) return mount;
       const { source: root = '', target } = mount;
       for (const file of files) {
@@ -78,11 +78,11 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
         root,
         checkout.treeAt(root, () => false).filter(({ size }) => size > 0),
       );
-      return files[0]?.path === '' ? [] : maskingMounts({ member, mount }, deployTarget, remarks);
+      return files[0]?.path === '' ? [] : maskingMounts({ namedService, mount }, deployTarget, remarks);
     });
     const changed = { ...service, volumes, configs: [...(service.configs ?? []), ...uses] };
     const isSent = uses.length > 0 || service.labels?.[FOLDERS_LABEL] !== undefined;
-    services[name] = isSent ? withItsNode({ ...member, service: changed }, deployTarget, remarks) : service;
+    services[name] = isSent ? withItsNode({ ...namedService, service: changed }, deployTarget, remarks) : service;
   }
   if (deployTarget.isRemote === true) checkDevices(project, deployTarget, remarks);
   checkout.noteKeptFiles(remarks);
@@ -90,7 +90,7 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
 }
 
 interface FileBind {
-  readonly member: NamedService;
+  readonly namedService: NamedService;
   readonly mount: Mount;
 }
 
@@ -117,7 +117,7 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
  */
 function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Remarks): readonly Mount[] {
   const { source = '', target } = bind.mount;
-  const { mounts = [] } = deployedContainer(bind.member, deployTarget) ?? {};
+  const { mounts = [] } = deployedContainer(bind.namedService, deployTarget) ?? {};
   const isCovered = mounts.some((one) => one.type === Mount_Type.TMPFS && one.target === target);
   if (isCovered || deployTarget.wantsNewDefaults === true || !isDeployedAsConfigs(bind, deployTarget))
     return [{ type: 'tmpfs', target, read_only: true, tmpfs: { mode: 0o755 } }];
@@ -145,10 +145,10 @@ export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checko
 }
 
 /** Whether the deployed service has configs in place of this bind mount. */
-export function isDeployedAsConfigs({ member, mount }: FileBind, deployTarget: DeployTarget): boolean {
-  return (deployedContainer(member, deployTarget)?.configs ?? []).some(
+export function isDeployedAsConfigs({ namedService, mount }: FileBind, deployTarget: DeployTarget): boolean {
+  return (deployedContainer(namedService, deployTarget)?.configs ?? []).some(
     ({ configName, target }) =>
-      configName.startsWith(`${member.project.name}_${KEY_PREFIX}`) &&
+      configName.startsWith(`${namedService.project.name}_${KEY_PREFIX}`) &&
       target.case === 'file' &&
       isWithin(target.value.name, mount.target),
   );
@@ -168,17 +168,18 @@ function permissionsOf({ mode, uid, gid }: FoundFile): Omit<PayloadUse, 'source'
  * service may have other mounts on that node, such as host paths or local volumes. The constraint is dropped if it has
  * none, or if something else keeps the service with them.
  */
-function withItsNode(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): ProjectService {
-  const { name, service } = member;
+function withItsNode(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): ProjectService {
+  const { name, service } = namedService;
   const { deploy } = service;
   const written = deploy?.placement?.constraints ?? [];
-  if (namesItsNode(member)) return service;
-  const nodeId = deployedPinOf(member, deployTarget);
-  if (nodeId === undefined || pinnedNodeOf(member, deployTarget)?.nodeId === nodeId) return service;
-  const volumes = localVolumesOf(member);
+  if (namesItsNode(namedService)) return service;
+  const nodeId = deployedPinOf(namedService, deployTarget);
+  if (nodeId === undefined || pinnedNodeOf(namedService, deployTarget)?.nodeId === nodeId) return service;
+  const volumes = localVolumesOf(namedService);
   const arePinned =
-    staysWithData(member, deployTarget) && volumes.every((one) => deployTarget.unpinnedVolumes?.has(one.name) !== true);
-  if (hostPathsOf(member).length === 0 && (volumes.length === 0 || arePinned)) return service;
+    staysWithData(namedService, deployTarget) &&
+    volumes.every((one) => deployTarget.unpinnedVolumes?.has(one.name) !== true);
+  if (hostPathsOf(namedService).length === 0 && (volumes.length === 0 || arePinned)) return service;
   const remedy = 'to choose another, write a constraint on node.hostname';
   remarks.note('home', `services.${name}`, `stays on ${deployTarget.hostnames.get(nodeId)} with its other mounts`, {
     remedy,

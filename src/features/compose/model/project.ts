@@ -203,7 +203,7 @@ export interface Payload extends Declared {
   readonly fileMode?: number | undefined;
 }
 
-/** A service with its name and its project. Variables of this type are called `member`. */
+/** A service with its name and its project. */
 export interface NamedService {
   readonly name: string;
   readonly service: ProjectService;
@@ -211,7 +211,7 @@ export interface NamedService {
 }
 
 /** Lists the project's services, each with its name and the project. */
-export function membersOf(project: Project): readonly NamedService[] {
+export function namedServicesOf(project: Project): readonly NamedService[] {
   return Object.entries(project.services).map(([name, service]) => ({ name, service, project }));
 }
 

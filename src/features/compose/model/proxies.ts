@@ -5,7 +5,7 @@ import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../proxy/model/own-traefik.js'
 import { hasComposeDefaults } from './defaults.js';
 import { ownerOf } from './network-mode.js';
 import { deployedPinOf, isConstrained, isSpread, projectNodeIdOf, type DeployTarget } from './placement.js';
-import { isGlobal, membersOf, type Named, type NamedService, type Project } from './project.js';
+import { isGlobal, namedServicesOf, type Named, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The labels and the variable with which a container asks Traefik, Caddy or nginx-proxy for a route. */
@@ -37,14 +37,16 @@ export class Proxies {
     project: Project,
     private readonly deployTarget: DeployTarget,
   ) {
-    const members = membersOf(project);
-    const backends = members.filter(asksForRoute);
-    this.readers = members.filter(readsContainers);
-    this.#backends = new Set(backends.flatMap((member) => [member.name, ownerOf(member)?.name ?? member.name]));
-    this.#traefik = members.find(isTraefik);
+    const namedServices = namedServicesOf(project);
+    const backends = namedServices.filter(asksForRoute);
+    this.readers = namedServices.filter(readsContainers);
+    this.#backends = new Set(
+      backends.flatMap((namedService) => [namedService.name, ownerOf(namedService)?.name ?? namedService.name]),
+    );
+    this.#traefik = namedServices.find(isTraefik);
     this.#usesTraefik =
       this.#traefik !== undefined ||
-      backends.some((member) => labelsOf(member).some((key) => key.startsWith('traefik.')));
+      backends.some((namedService) => labelsOf(namedService).some((key) => key.startsWith('traefik.')));
   }
 
   isBackend({ name }: NamedService): boolean {
@@ -52,12 +54,12 @@ export class Proxies {
   }
 
   /** The container labels that Compose would set, and that proxies read. They override the service's own `labels`. */
-  labelsFor(member: NamedService): Named<string | undefined> {
-    const { name, service, project } = member;
-    const isWatched = this.readers.length > 0 || this.isBackend(member);
-    if (!isWatched || !hasComposeDefaults(member, this.deployTarget)) return {};
+  labelsFor(namedService: NamedService): Named<string | undefined> {
+    const { name, service, project } = namedService;
+    const isWatched = this.readers.length > 0 || this.isBackend(namedService);
+    if (!isWatched || !hasComposeDefaults(namedService, this.deployTarget)) return {};
     const targets = (service.ports ?? []).map(({ target, protocol = 'tcp' }) => `${target}/${protocol}`);
-    const network = this.#usesTraefik ? this.#networkFor(member) : undefined;
+    const network = this.#usesTraefik ? this.#networkFor(namedService) : undefined;
     return {
       'com.docker.compose.project': project.name,
       'com.docker.compose.service': name,
@@ -70,24 +72,25 @@ export class Proxies {
    * For a backend in an external network, returns the constraints that put it on the node of another stack's proxy. If
    * no such proxy is deployed yet, the backend is pinned to the project's node, where the proxy will probably run.
    */
-  constraintsFor(member: NamedService, remarks: Remarks): readonly string[] {
+  constraintsFor(namedService: NamedService, remarks: Remarks): readonly string[] {
     const { deployTarget } = this;
-    const isShared = networksOf(member).some(({ external }) => external === true);
-    if (!isShared || this.readers.length > 0 || !this.isBackend(member)) return [];
-    if (isSpread(member) || isConstrained(member) || !hasComposeDefaults(member, deployTarget)) return [];
+    const isShared = networksOf(namedService).some(({ external }) => external === true);
+    if (!isShared || this.readers.length > 0 || !this.isBackend(namedService)) return [];
+    if (isSpread(namedService) || isConstrained(namedService) || !hasComposeDefaults(namedService, deployTarget))
+      return [];
     const proxy = deployTarget.services.find(
-      (one) => stackOf(one.spec) !== member.project.name && isDeployedProxy(one),
+      (one) => stackOf(one.spec) !== namedService.project.name && isDeployedProxy(one),
     );
     if (proxy?.spec?.mode.case === 'global') return [];
     const constraints =
       proxy === undefined
-        ? [`node.id==${deployedPinOf(member, deployTarget) ?? projectNodeIdOf(deployTarget)}`]
+        ? [`node.id==${deployedPinOf(namedService, deployTarget) ?? projectNodeIdOf(deployTarget)}`]
         : withoutPins(proxy.spec?.task?.placement?.constraints ?? []).filter((one) => /^node\.(?!platform)/.test(one));
     const hostname = deployTarget.hostnames.get(
       constraints.find((one) => one.startsWith('node.id=='))?.split('==')[1] ?? '',
     );
     if (hostname !== undefined && deployTarget.nodes.length > 1) {
-      remarks.note('home', `services.${member.name}`, `runs only on ${hostname}, where a proxy finds it`);
+      remarks.note('home', `services.${namedService.name}`, `runs only on ${hostname}, where a proxy finds it`);
     }
     return constraints;
   }
@@ -95,12 +98,13 @@ export class Proxies {
   /** Notes the services that a reader of the socket may not find, because nothing keeps them on the reader's node. */
   noteMissed(missed: readonly NamedService[], remarks: Remarks): void {
     if (this.deployTarget.nodes.length < 2 || this.readers.every(isSpread)) return;
-    for (const member of missed.filter(({ service }) => !isGlobal(service))) {
-      const isOld = !hasComposeDefaults(member, this.deployTarget) && !isSpread(member) && !isConstrained(member);
-      if (!isOld && !this.isBackend(member)) continue;
+    for (const namedService of missed.filter(({ service }) => !isGlobal(service))) {
+      const isOld =
+        !hasComposeDefaults(namedService, this.deployTarget) && !isSpread(namedService) && !isConstrained(namedService);
+      if (!isOld && !this.isBackend(namedService)) continue;
       const text = `its tasks may run on other nodes, where ${this.readers[0]?.name} does not find them in the engine's socket`;
       const remedy = isOld ? 'deploy once with --new-defaults' : 'remove preferences and max_replicas_per_node';
-      remarks.note('engine-socket', `services.${member.name}`, text, { remedy });
+      remarks.note('engine-socket', `services.${namedService.name}`, text, { remedy });
     }
   }
 
@@ -108,11 +112,11 @@ export class Proxies {
    * Chooses the network in which Traefik reaches the service. It is the network that the service's label names, else a
    * network that Traefik is in, else an external network, else the service's first network.
    */
-  #networkFor(member: NamedService): string | undefined {
-    const own = networksOf(member);
+  #networkFor(namedService: NamedService): string | undefined {
+    const own = networksOf(namedService);
     const reachable = this.#traefik === undefined ? [] : networksOf(this.#traefik).map(({ name }) => name);
     const chosen =
-      own.find(({ name }) => name === member.service.labels?.[TRAEFIK_NETWORK]) ??
+      own.find(({ name }) => name === namedService.service.labels?.[TRAEFIK_NETWORK]) ??
       own.find(({ name }) => reachable.includes(name)) ??
       own.find(({ external }) => external === true) ??
       own[0];
@@ -143,11 +147,11 @@ function isTraefik({ service: { image = '', command } }: NamedService): boolean 
   return TRAEFIK_IMAGE.test(image) || command?.some((word) => word.startsWith('--providers.docker')) === true;
 }
 
-function asksForRoute(member: NamedService): boolean {
-  const { labels, environment = {} } = member.service;
+function asksForRoute(namedService: NamedService): boolean {
+  const { labels, environment = {} } = namedService.service;
   if (labels?.['traefik.enable'] === 'false') return false;
   return (
-    labelsOf(member).some((key) => ROUTE_LABEL.test(key)) ||
+    labelsOf(namedService).some((key) => ROUTE_LABEL.test(key)) ||
     Object.keys(environment).some((key) => ROUTE_VARIABLE.test(key))
   );
 }

@@ -11,7 +11,15 @@ import {
 } from '../../data/model/index.js';
 import { hasComposeDefaults } from './defaults.js';
 import { pinningVolumesOf, staysWithData, type DeployTarget } from './placement.js';
-import { isGlobal, isJob, membersOf, replicasOf, type Declared, type NamedService, type Project } from './project.js';
+import {
+  isGlobal,
+  isJob,
+  namedServicesOf,
+  replicasOf,
+  type Declared,
+  type NamedService,
+  type Project,
+} from './project.js';
 
 /** A local volume of the project whose node the swarm remembers, and the services that mount it. */
 export interface RecordedVolume extends Declared {
@@ -23,22 +31,22 @@ export interface RecordedVolume extends Declared {
 
 /** The volumes of services that stay with their data, and those of spread services that want to keep their files. */
 export function recordedVolumesOf(project: Project, deployTarget: DeployTarget): readonly RecordedVolume[] {
-  const mounts = membersOf(project).flatMap((member) =>
-    pinningVolumesOf(member, deployTarget).flatMap((volume) => {
-      const name = patternOf(volume.name, member);
-      return name !== undefined && isRecorded(volume, member, deployTarget) ? { volume, name, member } : [];
+  const mounts = namedServicesOf(project).flatMap((namedService) =>
+    pinningVolumesOf(namedService, deployTarget).flatMap((volume) => {
+      const name = patternOf(volume.name, namedService);
+      return name !== undefined && isRecorded(volume, namedService, deployTarget) ? { volume, name, namedService } : [];
     }),
   );
   return [...Map.groupBy(mounts, ({ name }) => name).values()].flatMap((ofName) => {
-    const users = [...new Set(ofName.map(({ member }) => member))];
+    const users = [...new Set(ofName.map(({ namedService }) => namedService))];
     return ofName.slice(0, 1).map(({ volume, name }) => ({ ...volume, name, users }));
   });
 }
 
 /** Whether the swarm remembers the node of each volume that keeps the service on a node. */
-export function hasOnlyRecordedVolumes(member: NamedService, deployTarget: DeployTarget): boolean {
-  return pinningVolumesOf(member, deployTarget).every(
-    (volume) => patternOf(volume.name, member) !== undefined && isRecorded(volume, member, deployTarget),
+export function hasOnlyRecordedVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  return pinningVolumesOf(namedService, deployTarget).every(
+    (volume) => patternOf(volume.name, namedService) !== undefined && isRecorded(volume, namedService, deployTarget),
   );
 }
 
@@ -68,17 +76,17 @@ export function isUnknownSlotVolume(name: string, volume: RecordedVolume, deploy
 
 function isRecorded(
   { name, driver, driver_opts }: Declared,
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
 ): boolean {
-  if (staysWithData(member, deployTarget)) return true;
-  if (isGlobal(member.service) || isJob(member) || !keepsFiles(member, deployTarget)) return false;
+  if (staysWithData(namedService, deployTarget)) return true;
+  if (isGlobal(namedService.service) || isJob(namedService) || !keepsFiles(namedService, deployTarget)) return false;
   const storage = volumeStorage(driver, driver_opts);
   return storage === 'plain' || (isPerSlot(name) && storage !== 'memory');
 }
 
-function keepsFiles(member: NamedService, deployTarget: DeployTarget): boolean {
-  const value = member.service.deploy?.labels?.[DATA_KEEP_LABEL];
-  if (value === undefined) return hasComposeDefaults(member, deployTarget);
+function keepsFiles(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const value = namedService.service.deploy?.labels?.[DATA_KEEP_LABEL];
+  if (value === undefined) return hasComposeDefaults(namedService, deployTarget);
   return unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
 }

@@ -14,7 +14,7 @@ import { isImageOf, plainName } from '../../images/model/image-names.js';
 import { comparedContainers, runningDigest, type MatchedContainer } from './adoption.js';
 import { repositoryFor } from './builds.js';
 import { hasAddress } from './ports.js';
-import { isGlobal, isJob, membersOf, replicasOf, type NamedService, type Project } from './project.js';
+import { isGlobal, isJob, namedServicesOf, replicasOf, type NamedService, type Project } from './project.js';
 
 /**
  * Lists how the stack's services would differ from Compose's containers, each as `SERVICE: text`. It compares images,
@@ -28,17 +28,17 @@ export function takeoverDifferences(
   reported: readonly ContainerDifference[],
 ): readonly string[] {
   const compared = comparedContainers(matches);
-  const ofContainer = (member: NamedService, matched: MatchedContainer): readonly Text[] => [
-    ofImage(member, matched),
+  const ofContainer = (namedService: NamedService, matched: MatchedContainer): readonly Text[] => [
+    ofImage(namedService, matched),
     ...ofSettings(matched, reported),
   ];
-  return membersOf(project).flatMap((member) => {
-    const own = compared.filter((matched) => matched.member.name === member.name);
+  return namedServicesOf(project).flatMap((namedService) => {
+    const own = compared.filter((matched) => matched.namedService.name === namedService.name);
     const texts =
       own.length === 0
         ? ['is new']
-        : [ofReplicas(member, own), ...own.flatMap((matched) => ofContainer(member, matched))];
-    return [...new Set(texts)].flatMap((text) => (text ? `${member.name}: ${text}` : []));
+        : [ofReplicas(namedService, own), ...own.flatMap((matched) => ofContainer(namedService, matched))];
+    return [...new Set(texts)].flatMap((text) => (text ? `${namedService.name}: ${text}` : []));
   });
 }
 
@@ -47,11 +47,11 @@ export function takeoverDifferences(
  * machine builds or supplies does not count, because nothing shows that it has changed.
  */
 export function isChangedByFiles(
-  member: NamedService,
+  namedService: NamedService,
   matched: MatchedContainer,
   reported: readonly ContainerDifference[],
 ): boolean {
-  const hasOtherImage = repositoryFor(member) === undefined && ofImage(member, matched) !== false;
+  const hasOtherImage = repositoryFor(namedService) === undefined && ofImage(namedService, matched) !== false;
   return hasOtherImage || ofSettings(matched, reported).some(Boolean);
 }
 
@@ -65,8 +65,8 @@ export function comparisonRequest(
   items: readonly StackItem[],
 ): CompareProjectRequest {
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
-  const replacements = comparedContainers(matches).flatMap(({ member, container }) => {
-    const spec = specs.find((one) => nameOf({ spec: one }) === `${project.name}_${member.name}`);
+  const replacements = comparedContainers(matches).flatMap(({ namedService, container }) => {
+    const spec = specs.find((one) => nameOf({ spec: one }) === `${project.name}_${namedService.name}`);
     return spec === undefined ? [] : [[container.id, comparedPart(spec, project)] as const];
   });
   return create(CompareProjectRequestSchema, {
@@ -108,26 +108,27 @@ function ofSettings(matched: MatchedContainer, reported: readonly ContainerDiffe
   ];
 }
 
-function ofReplicas(member: NamedService, matches: readonly MatchedContainer[]): Text {
+function ofReplicas(namedService: NamedService, matches: readonly MatchedContainer[]): Text {
   const running = matches.filter(({ container }) => container.isRunning).length;
-  const wanted = replicasOf(member.service);
-  const hasEnded = running === 0 && wanted === 1 && /^(no|on-failure)/.test(member.service.restart ?? 'no');
-  if (isJob(member) || (hasEnded && !isGlobal(member.service))) return 'runs again, as with docker compose up';
-  if (isGlobal(member.service)) return 'runs on every node';
+  const wanted = replicasOf(namedService.service);
+  const hasEnded = running === 0 && wanted === 1 && /^(no|on-failure)/.test(namedService.service.restart ?? 'no');
+  if (isJob(namedService) || (hasEnded && !isGlobal(namedService.service)))
+    return 'runs again, as with docker compose up';
+  if (isGlobal(namedService.service)) return 'runs on every node';
   return running !== wanted && `replicas: ${running} -> ${wanted}`;
 }
 
-function ofImage(member: NamedService, { details }: MatchedContainer): Text {
-  const { image = '', build } = member.service;
-  if (repositoryFor(member) !== undefined)
+function ofImage(namedService: NamedService, { details }: MatchedContainer): Text {
+  const { image = '', build } = namedService.service;
+  if (repositoryFor(namedService) !== undefined)
     return build === undefined ? `gets the manager's image ${image}` : 'its image is built from this checkout';
   if (image === details.imageId) return false;
   if (!isImageOf(image, plainName(details.image))) return `image: ${details.image} -> ${image}`;
   return details.hasTagMoved && runningDigest(details) === undefined && `the tag ${image} has moved to another image`;
 }
 
-function ofVariables({ member, details: { variables, imageVariables } }: MatchedContainer): readonly Text[] {
-  const { environment = {} } = member.service;
+function ofVariables({ namedService, details: { variables, imageVariables } }: MatchedContainer): readonly Text[] {
+  const { environment = {} } = namedService.service;
   const kindOf = (name: string): string => {
     const value = environment[name] ?? undefined;
     if (value === undefined) return Object.hasOwn(variables, name) && !imageVariables.includes(name) ? 'removed' : '';
@@ -139,7 +140,7 @@ function ofVariables({ member, details: { variables, imageVariables } }: Matched
   return [...byKind].map(([kind, names]) => kind !== '' && `${kind} variables: ${names.join(', ')}`);
 }
 
-function ofPorts({ member: { service }, details }: MatchedContainer): Text {
+function ofPorts({ namedService: { service }, details }: MatchedContainer): Text {
   const portText = (host_ip: string, mapping: string): string =>
     hasAddress({ host_ip, target: 0 }) ? `${host_ip}:${mapping}` : mapping;
   const listed = (ports: readonly string[]): string => listOf([...new Set(ports)], Infinity) || 'none';

@@ -14,8 +14,8 @@ function translated(value: string, { stored = '', deployed = '', wantsNewDefault
   const old = create(ServiceSchema, { spec: { annotations: { name: 'shop_web' }, task: taskWith(deployed) } });
   const deployTarget = { services: [old], wantsNewDefaults } as unknown as DeployTarget;
   const remarks = new Remarks();
-  const member = { name: 'web', service, project: { name: 'shop', services: {} } };
-  const inSpec = environmentOf(member, deployTarget, remarks)['T'] ?? '';
+  const namedService = { name: 'web', service, project: { name: 'shop', services: {} } };
+  const inSpec = environmentOf(namedService, deployTarget, remarks)['T'] ?? '';
   const task = expandTaskSpec(create(TaskSchema, { slot: 7n, spec: taskWith(inSpec) }), undefined);
   return { inSpec, arrives: containerOfSpec(task.spec)?.env[0]?.slice(2), notes: remarks.notes.join() };
 }

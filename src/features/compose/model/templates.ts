@@ -19,12 +19,12 @@ const ANY_FIELD = /^[^{}]*\.(Service|Node|Task)\./;
  * they reach the container as they are.
  */
 export function environmentOf(
-  member: NamedService,
+  namedService: NamedService,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Named<string | null> {
-  const { name: service, service: written } = member;
-  const deployed = deployedContainer(member, deployTarget)?.env ?? [];
+  const { name: service, service: written } = namedService;
+  const deployed = deployedContainer(namedService, deployTarget)?.env ?? [];
   return mapValues(written.environment, (value, name) => {
     if (value === null || !value.includes('{{')) return value;
     const key = `services.${service}.environment.${name}`;

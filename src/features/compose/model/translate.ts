@@ -56,44 +56,44 @@ export function translate(project: Project, deployTarget: DeployTarget, remarks:
   return withGroups(file, project, deployTarget, remarks);
 }
 
-function translateService(member: NamedService, deployTarget: DeployTarget, remarks: Remarks): StackService {
-  const { service } = member;
-  checkClosedPorts(member, deployTarget, remarks);
-  noteDifferences(member, deployTarget, remarks);
-  const { open, onAddress } = translatePorts(member, remarks);
-  const hooks = postStartSettings(member, remarks);
+function translateService(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks): StackService {
+  const { service } = namedService;
+  checkClosedPorts(namedService, deployTarget, remarks);
+  noteDifferences(namedService, deployTarget, remarks);
+  const { open, onAddress } = translatePorts(namedService, remarks);
+  const hooks = postStartSettings(namedService, remarks);
   return {
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
     ...(service.healthcheck?.disable === true ? { healthcheck: { disable: true } } : {}),
     credential_spec: mayRunOnWindows(service, deployTarget) ? service.credential_spec : undefined,
     security_opt: securityOptionsOf(service.security_opt, deployTarget.directory),
-    hostname: hostnameOf(member, deployTarget, remarks),
-    entrypoint: entrypointOf(member, remarks),
+    hostname: hostnameOf(namedService, deployTarget, remarks),
+    entrypoint: entrypointOf(namedService, remarks),
     environment: {
-      ...environmentOf(member, deployTarget, remarks),
+      ...environmentOf(namedService, deployTarget, remarks),
       ...hooks.environment,
     },
     labels: {
-      ...hardwareLabels(member, remarks),
-      ...addressLabels(member, deployTarget, remarks),
+      ...hardwareLabels(namedService, remarks),
+      ...addressLabels(namedService, deployTarget, remarks),
       [PUBLISH_LABEL]: onAddress.join(',') || undefined,
-      [FIRST_START_LABEL]: hasComposeDefaults(member, deployTarget) ? PATIENT : undefined,
+      [FIRST_START_LABEL]: hasComposeDefaults(namedService, deployTarget) ? PATIENT : undefined,
       ...hooks.labels,
       ...service.labels,
     },
     ports: open,
-    networks: attachmentsOf(member),
+    networks: attachmentsOf(namedService),
     extra_hosts: extraHostsOf(service),
-    volumes: translateMounts(member, (mount) => createsSource(member, mount, deployTarget), remarks),
-    secrets: payloadMountsOf(member, 'secrets', deployTarget, remarks),
-    configs: payloadMountsOf(member, 'configs', deployTarget, remarks),
+    volumes: translateMounts(namedService, (mount) => createsSource(namedService, mount, deployTarget), remarks),
+    secrets: payloadMountsOf(namedService, 'secrets', deployTarget, remarks),
+    configs: payloadMountsOf(namedService, 'configs', deployTarget, remarks),
     // Compose does not print a limit that is 0, so a missing `soft` or `hard` means 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
     ),
-    deploy: deploySection(member, deployTarget, [
-      ...constraintsOf(member, deployTarget, remarks),
+    deploy: deploySection(namedService, deployTarget, [
+      ...constraintsOf(namedService, deployTarget, remarks),
       ...hooks.constraints,
     ]),
   };
@@ -161,16 +161,16 @@ export function postStartSettings(
  * task writes there and may move to another node, or if the path should hold the project's files. The task would then
  * find an empty directory instead of its data.
  */
-export function createsSource(member: NamedService, mount: Mount, deployTarget: DeployTarget): boolean {
+export function createsSource(namedService: NamedService, mount: Mount, deployTarget: DeployTarget): boolean {
   const { type, source = '', bind, read_only } = mount;
   if (type !== 'bind' || bind === undefined || bind.create_host_path === false) return false;
   if (mount['x-on-node'] === true || isWithin(source, deployTarget.directory)) return false;
-  const earlier = deployedContainer(member, deployTarget)?.mounts.find((one) => one.source === source);
+  const earlier = deployedContainer(namedService, deployTarget)?.mounts.find((one) => one.source === source);
   if (earlier?.bindOptions?.createmountpoint === true) return true;
   // The directory `/` always exists. It gets no bind options, because stock Docker and older releases cannot mount it
   // with them.
   if (source === '/') return false;
-  if (earlier !== undefined && !hasComposeDefaults(member, deployTarget)) return false;
-  const hasOneNode = pinnedNodeOf(member, deployTarget) !== undefined || namesItsNode(member);
-  return read_only === true || hasOneNode || isGlobal(member.service);
+  if (earlier !== undefined && !hasComposeDefaults(namedService, deployTarget)) return false;
+  const hasOneNode = pinnedNodeOf(namedService, deployTarget) !== undefined || namesItsNode(namedService);
+  return read_only === true || hasOneNode || isGlobal(namedService.service);
 }

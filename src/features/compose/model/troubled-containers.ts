@@ -25,15 +25,15 @@ export function checkTroubledContainers(
 ): readonly string[] {
   const warnings: string[] = [];
   for (const matched of matches) {
-    const { container, details, member } = matched;
+    const { container, details, namedService } = matched;
     const { trouble } = details;
-    const service = project.services[member.name];
+    const service = project.services[namedService.name];
     if (trouble === NO_TROUBLE || service === undefined || replicasOf(service) === 0) continue;
     const isUnhealthy = trouble === UNHEALTHY;
     if (isUnhealthy && hasDisabledCheck(service)) continue;
     const state = `${container.name} ${TROUBLE_PHRASES[trouble]}`;
     const diagnosis = `see why with ${diagnosisCommand(container.name, isUnhealthy)} on ${hostname}`;
-    if (isChangedByFiles({ ...member, service }, matched, reported)) {
+    if (isChangedByFiles({ ...namedService, service }, matched, reported)) {
       warnings.push(`warning: ${state}, and the takeover fails unless these differences fix that: ${diagnosis}`);
       continue;
     }
@@ -41,7 +41,7 @@ export function checkTroubledContainers(
       ? 'to run without the check, write "healthcheck: { disable: true }"'
       : 'to leave the service stopped, write "deploy: { replicas: 0 }"';
     const remedy = `${diagnosis}, and fix it there or in these files; ${wayAround}`;
-    remarks.refuse(`services.${member.name}`, `${state}, so the stack would not come up: ${remedy}`);
+    remarks.refuse(`services.${namedService.name}`, `${state}, so the stack would not come up: ${remedy}`);
   }
   return warnings;
 }

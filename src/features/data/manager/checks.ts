@@ -30,7 +30,7 @@ import type { DataDeps } from './deps.js';
 import { noteFiles } from './image-volumes.js';
 import { notePlainServers } from './plain-servers.js';
 import { RemoteVolume } from './remote-volume.js';
-import { claimDatabase } from './server-claims.js';
+import { claimDatabase } from './server-permits.js';
 import { troubleText } from './troubles.js';
 
 /**

@@ -23,7 +23,7 @@ import { removeResource } from '../../../store/index.js';
 import { dataResourceName, nodeTrouble, putDataRecord } from '../model/index.js';
 import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
-import { VolumeClaims } from './claims.js';
+import { VolumeLocks } from './volume-locks.js';
 import { CopyFinder, forClients, FULL_SEARCH, QUICK_SEARCH } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { planDrain } from './drain-plan.js';
@@ -52,7 +52,7 @@ export class DataServer implements Component {
   readonly replacer: Replacer;
   readonly slotVolumes: SlotVolumes;
   readonly #deps: DataDeps;
-  readonly #claims = new VolumeClaims();
+  readonly #locks = new VolumeLocks();
   readonly #listing: DataListing;
   readonly #copies: CopyFinder;
   readonly #moves = new Set<LinkedController>();
@@ -60,7 +60,7 @@ export class DataServer implements Component {
   constructor(deps: DataDeps) {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.#copies = new CopyFinder(this.#deps);
-    this.replacer = new Replacer(this.#deps, this.#claims, this.#copies);
+    this.replacer = new Replacer(this.#deps, this.#locks, this.#copies);
     this.slotVolumes = new SlotVolumes(this.#deps, this.#copies);
     this.#listing = new DataListing(this.#deps);
   }
@@ -68,8 +68,8 @@ export class DataServer implements Component {
   async run(signal: AbortSignal): Promise<void> {
     try {
       await runTogether(signal, [
-        (inner) => new DataKeeper(this.#deps, this.#claims).run(inner),
-        (inner) => new Stamper(this.#deps, this.#claims).run(inner),
+        (inner) => new DataKeeper(this.#deps, this.#locks).run(inner),
+        (inner) => new Stamper(this.#deps, this.#locks).run(inner),
         (inner) => this.#listing.run(inner),
         (inner) => this.#copies.run(inner),
       ]);
@@ -81,8 +81,8 @@ export class DataServer implements Component {
   }
 
   /** What the adoption feature needs to hand a stack's volumes back to Compose. */
-  get shared(): { readonly deps: DataDeps; readonly claims: VolumeClaims; readonly copies: CopyFinder } {
-    return { deps: this.#deps, claims: this.#claims, copies: this.#copies };
+  get shared(): { readonly deps: DataDeps; readonly locks: VolumeLocks; readonly copies: CopyFinder } {
+    return { deps: this.#deps, locks: this.#locks, copies: this.#copies };
   }
 
   /** The VolumeChecks service, which agents call. */
@@ -119,22 +119,22 @@ export class DataServer implements Component {
         return store.view((tx) => oldCopiesIn(tx, found, nodeId, clock.nowMs()));
       },
       pruneData: async (request, { signal }) => {
-        await deleteOldCopy(request, { ...this.#deps, claims: this.#claims }, signal);
+        await deleteOldCopy(request, { ...this.#deps, locks: this.#locks }, signal);
         return {};
       },
       moveData: (request, { signal }) => this.#streamMove(request, signal),
       assignData: async (request, { signal }) => {
-        using _ = this.#claims.claim(request.volumes);
+        using _ = this.#locks.lock(request.volumes);
         return await assign(request, { ...this.#deps, copies: this.#copies }, signal);
       },
-      planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#claims, signal),
+      planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#locks, signal),
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
       removeStackData: async (request, { signal }) => {
-        using _ = this.#claims.claim([request.volume]);
+        using _ = this.#locks.lock([request.volume]);
         return await removeStackVolume(request, this.#deps, signal);
       },
       forgetData: async ({ volume }) => {
-        using _ = this.#claims.claim([volume]);
+        using _ = this.#locks.lock([volume]);
         await store.update((tx) => {
           const rest = recordAfterForgetting(tx, volume);
           if (rest === undefined) removeResource(tx, dataResourceName(volume));
@@ -218,7 +218,7 @@ export class DataServer implements Component {
     const volumes = records.map(({ volume }) => volume);
     const { store, adopted } = this.#deps;
     for (const volume of volumes) store.view((tx) => adopted?.checkMayLeave(tx, volume, request.nodeId));
-    using _ = this.#claims.claim(volumes);
+    using _ = this.#locks.lock(volumes);
     this.#moves.add(lifetime);
     try {
       if (records.length === 0) return { copied: [], stoppedAtMs: undefined, asides: [] };

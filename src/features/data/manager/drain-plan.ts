@@ -20,7 +20,7 @@ import { isDeclared } from '../../../specs/job-kinds.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkImages } from './move-images.js';
 import { checkCopying, checkFreeSpace, measured, type CopyPair } from './readiness.js';
@@ -48,12 +48,12 @@ type Source = Pick<CopyPair, 'from' | 'source'>;
 export async function planDrain(
   request: PlanDrainRequest,
   deps: DataDeps,
-  claims: VolumeClaims,
+  locks: VolumeLocks,
   signal: AbortSignal,
 ): Promise<PlanDrainResponse> {
   const { store, clock } = deps;
   const { nodeId } = request;
-  const poll = async () => store.view((tx) => isSettled(tx, request, claims)) || undefined;
+  const poll = async () => store.view((tx) => isSettled(tx, request, locks)) || undefined;
   await pollUntil(poll, { ...SETTLING, clock, signal });
   const groups: (readonly Source[])[] = [];
   for (const volumes of store.view((tx) => groupsOn(tx, request))) {
@@ -189,11 +189,11 @@ class DrainPlan {
 }
 
 /** Whether no node is still connecting, and no move or restore is at work on this node's volumes. */
-function isSettled(tx: ReadTransaction, request: PlanDrainRequest, claims: VolumeClaims): boolean {
+function isSettled(tx: ReadTransaction, request: PlanDrainRequest, locks: VolumeLocks): boolean {
   const isConnecting = tx.find('node', by.all()).some((node) => nodeTrouble(node) === 'not connected');
   if (isConnecting) return false;
   return recordsToMove(tx, request).every(
-    (record) => !isMoving(record) && !claims.has(record.volume) && nodesWithLeftovers(record).length === 0,
+    (record) => !isMoving(record) && !locks.has(record.volume) && nodesWithLeftovers(record).length === 0,
   );
 }
 

@@ -27,7 +27,7 @@ import {
   volumeUsers,
   withUses,
 } from '../model/index.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps } from './deps.js';
 import { imageVolumeKeeper } from './image-volumes.js';
 import { keepOptionVolumes } from './option-volumes.js';
@@ -48,19 +48,18 @@ const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 30_000, perLaneMax: 4 };
 export class DataKeeper implements Component {
   constructor(
     private readonly deps: DataDeps,
-    private readonly claims: VolumeClaims,
+    private readonly locks: VolumeLocks,
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
     const settling = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
-      claims: this.claims,
+      locks: this.locks,
       reconcile: (nodeId, volume, inner) => this.#settle(nodeId, volume, inner),
       failureMessage: 'cannot clean up, will retry',
     });
     return runTogether(signal, [
-      (inner) =>
-        runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.claims.released }, inner),
+      (inner) => runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.locks.released }, inner),
       (inner) => runReconciler((tx) => imageVolumeKeeper(tx, this.deps), this.deps, inner),
       (inner) => settling.run(inner),
     ]);
@@ -99,7 +98,7 @@ export class DataKeeper implements Component {
   async #keep(batch: Batch, serviceIds: ReadonlySet<string>, pace: Pace, isolation: Isolation): Promise<void> {
     const { random, log } = this.deps;
     for (const record of batch.update(dataRecords)) {
-      if (moveTarget(record) === '' || this.claims.has(record.volume)) continue;
+      if (moveTarget(record) === '' || this.locks.has(record.volume)) continue;
       isolation.run(`move of ${record.volume}`, () => {
         batch.update((tx) => putDataRecord(tx, random, recordAfterFailedMove(record)));
         log.warn({ volume: record.volume, 'node.id': record.nodeId }, 'abandoned a move: the volume stays on its node');
@@ -122,7 +121,7 @@ export class DataKeeper implements Component {
   #noteUses(batch: Batch, isolation: Isolation): void {
     const users = batch.update(volumeUsers);
     for (const record of batch.update(dataRecords)) {
-      if (this.claims.has(record.volume)) continue;
+      if (this.locks.has(record.volume)) continue;
       isolation.run(record.volume, () =>
         batch.update((tx) => {
           const next = withUses(tx, record, users);

@@ -1,7 +1,7 @@
 // Describes a move, a restore or an assignment of volumes to the rule for replicated groups (`specs/member-rule.ts`), as a whole.
 import { nodeName } from '../../../api/index.js';
 import { compareTexts, refusal } from '../../../base/index.js';
-import { membersOfGroups } from '../../../specs/groups.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { hasMajority, membersWith, memberWords, objectsIn, type Member } from '../../../specs/member-health.js';
 import { hasMajorityWithout, isRunning, objectionTo, type Objection } from '../../../specs/member-rule.js';
 import { memberKeyOf, memberOf } from '../../../specs/members.js';
@@ -112,5 +112,5 @@ function objectionWords(tx: ReadTransaction, command: keyof typeof VERBS, object
 /** The volumes that tie the member to a node: its own, and those of the services that run on one node with it. */
 function volumesOf(tx: ReadTransaction, { service, slot }: Member): readonly string[] {
   const own = volumePatterns(service).map((pattern) => (isPerSlot(pattern) ? volumeInSlot(pattern, slot) : pattern));
-  return [...own, ...membersOfGroups(tx, [service]).flatMap(volumePatterns)];
+  return [...own, ...servicesGroupedWith(tx, [service]).flatMap(volumePatterns)];
 }

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { create, PruneDataRequestSchema } from '../../../api/index.js';
 import { NEVER, refusal } from '../../../base/index.js';
 import { DATA_MOVE_LABEL, oldCopyLabels } from '../model/index.js';
-import { VolumeClaims } from './claims.js';
+import { VolumeLocks } from './volume-locks.js';
 import { FakeNodes, type RecordFields } from './nodes.test-helper.js';
 import { deleteOldCopy } from './old-copies.js';
 
@@ -16,14 +16,10 @@ async function begin() {
   nodes.put('w2', 'pg', { stampId: 'b', labels: { [DATA_MOVE_LABEL]: 'm' } });
   nodes.put('w2', ASIDE, { labels: oldCopyLabels('files', '') });
   await nodes.record({ moveId: 'm' });
-  const claims = new VolumeClaims();
+  const locks = new VolumeLocks();
   const prune = (volume: string, nodeId: string, acceptedWarning = '') =>
-    deleteOldCopy(
-      create(PruneDataRequestSchema, { volume, nodeId, acceptedWarning }),
-      { ...nodes.deps, claims },
-      NEVER,
-    );
-  return { nodes, claims, prune };
+    deleteOldCopy(create(PruneDataRequestSchema, { volume, nodeId, acceptedWarning }), { ...nodes.deps, locks }, NEVER);
+  return { nodes, locks, prune };
 }
 
 it('deletes old copies', async () => {
@@ -53,8 +49,8 @@ it.each([
   ['pg', 'w1'],
   [ASIDE, 'w2'],
 ])('keeps %s while another command works on its volume', async (volume, nodeId) => {
-  const { nodes, claims, prune } = await begin();
-  using _ = claims.claim(['pg']);
+  const { nodes, locks, prune } = await begin();
+  using _ = locks.lock(['pg']);
   await expect(prune(volume, nodeId)).rejects.toThrow('another command');
   expect(nodes.volumes).toHaveLength(3);
 });

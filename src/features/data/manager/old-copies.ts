@@ -15,7 +15,7 @@ import {
   type CopyPlace,
 } from '../model/index.js';
 import { askNodes } from './ask-nodes.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import { FULL_SEARCH, type FoundCopies } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { oldCopiesAmong } from './old-copy-rules.js';
@@ -43,10 +43,10 @@ export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId:
 /** Deletes an old copy. All checks are repeated, because anything may have changed while the user read the list. */
 export async function deleteOldCopy(
   { volume: name, nodeId, acceptedWarning }: PruneDataRequest,
-  deps: DataDeps & { readonly claims: VolumeClaims },
+  deps: DataDeps & { readonly locks: VolumeLocks },
   signal: AbortSignal,
 ): Promise<void> {
-  const { store, clock, claims, log } = deps;
+  const { store, clock, locks, log } = deps;
   if (!isVolumeName(name)) throw invalid('volume: must be a name, not a path');
   const place = { name, nodeId };
   const volume = baseName(place);
@@ -59,7 +59,7 @@ export async function deleteOldCopy(
   const instance = listed.find((one) => isAt(one, place));
   if (instance === undefined) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
   // Locks the copy and the volume that it came from, so that no move or restore can begin to use the copy.
-  using _ = claims.claim([...new Set([name, volume])]);
+  using _ = locks.lock([...new Set([name, volume])]);
   const details = await askForDetails(instance, deps, signal);
   const instances = listed.map((one) => (one === instance ? { ...one, details } : one));
   store.view((tx) => {

@@ -1,5 +1,5 @@
 import { create, DataRecordSchema } from '../../../api/index.js';
-import { membersOfGroups } from '../../../specs/groups.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { removeResource, type Batch, type ReadTransaction } from '../../../store/index.js';
 import {
   dataRecord,
@@ -63,7 +63,7 @@ function nodeToFollow(tx: ReadTransaction, volume: string): string | undefined {
  */
 function followsGroup(tx: ReadTransaction, volume: string): boolean {
   const { nodeId } = dataRecord(tx, volume) ?? {};
-  const elsewhere = [...new Set(membersOfGroups(tx, servicesOf(tx, [volume])).flatMap(volumePatterns))]
+  const elsewhere = [...new Set(servicesGroupedWith(tx, servicesOf(tx, [volume])).flatMap(volumePatterns))]
     .flatMap((other) => dataRecord(tx, other) ?? [])
     .filter((record) => record.nodeId !== nodeId);
   return elsewhere.some(({ earlierNodeIds }) => earlierNodeIds[0] === nodeId || !isDeclaredAs(tx, volume, 'bound'));

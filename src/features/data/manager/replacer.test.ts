@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { create, ReplacementSchema } from '../../../api/index.js';
 import { NEVER } from '../../../base/index.js';
 import { dataRecord } from '../model/index.js';
-import { VolumeClaims } from './claims.js';
+import { VolumeLocks } from './volume-locks.js';
 import { CopyFinder } from './copy-finder.js';
 import { FakeNodes } from './nodes.test-helper.js';
 import { Replacer } from './replacer.js';
@@ -18,9 +18,9 @@ const PLACE = create(ReplacementSchema, {
 async function begin() {
   const nodes = await FakeNodes.start();
   await nodes.record();
-  const claims = new VolumeClaims();
+  const locks = new VolumeLocks();
   const record = () => nodes.store.view((tx) => dataRecord(tx, 'pg'));
-  return { nodes, claims, record, replacer: new Replacer(nodes.deps, claims, new CopyFinder(nodes.deps)) };
+  return { nodes, locks, record, replacer: new Replacer(nodes.deps, locks, new CopyFinder(nodes.deps)) };
 }
 
 const running = (name: string, isTask: boolean) => ({ users: [{ name, isTask, isRunning: true }] });
@@ -46,8 +46,8 @@ it.each<[string, (nodes: FakeNodes) => unknown]>([
 });
 
 it('asks no node while another command works on the volume', async () => {
-  const { nodes, claims, replacer } = await begin();
-  using _ = claims.claim(['pg']);
+  const { nodes, locks, replacer } = await begin();
+  using _ = locks.lock(['pg']);
   await expect(replacer.check(PLACE, NEVER)).rejects.toThrow('another command');
   const arrivals = [{ ...PLACE, origin: 'files' as const }];
   await expect(replacer.replace('r', arrivals, () => undefined, NEVER)).rejects.toThrow('another command');

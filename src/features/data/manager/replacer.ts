@@ -38,7 +38,7 @@ import {
 } from '../model/index.js';
 import { assign } from './assign.js';
 import { checkHome, withCheckResult } from './checks.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
@@ -78,7 +78,7 @@ interface SwapResult {
 export class Replacer {
   constructor(
     private readonly deps: DataDeps,
-    private readonly claims: VolumeClaims,
+    private readonly locks: VolumeLocks,
     private readonly copies: CopyFinder,
   ) {}
 
@@ -127,7 +127,7 @@ export class Replacer {
     const record = this.deps.store.view((tx) => dataRecord(tx, volume));
     if (record !== undefined && isMoving(record)) throw beingChangedError(record);
     this.deps.store.view((tx) => this.deps.adopted?.checkMayLeave(tx, volume, nodeId));
-    using _ = this.claims.claim([volume]);
+    using _ = this.locks.lock([volume]);
     const target = this.on(nodeId, volume, signal);
     const state = await target.settle(record);
     this.deps.store.view((tx) => checkNoStrayTask(tx, target, state));
@@ -178,7 +178,7 @@ export class Replacer {
     note: (tx: WriteTransaction, withAside: readonly string[]) => void,
     signal: AbortSignal,
   ): Promise<void> {
-    using _ = this.claims.claim(replacements.map(({ volume }) => volume));
+    using _ = this.locks.lock(replacements.map(({ volume }) => volume));
     const outcomes = new Map<Arrival, SwapResult>();
     for (const arrival of replacements) outcomes.set(arrival, await this.#swap(restoreId, arrival, signal));
     const withAside = [...outcomes].flatMap(([{ volume }, { hasAside }]) => (hasAside ? volume : []));
@@ -208,7 +208,7 @@ export class Replacer {
 
   /** Records the node of a new volume that a restore has filled from the backup of the volume `restoredFrom`. */
   async adopt(volume: string, nodeId: string, restoredFrom: string, signal: AbortSignal): Promise<void> {
-    using _ = this.claims.claim([volume]);
+    using _ = this.locks.lock([volume]);
     const request = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
     await assign(request, { ...this.deps, copies: this.copies }, signal);
   }

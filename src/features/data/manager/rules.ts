@@ -12,7 +12,7 @@ import {
   type VolumeReport,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, invalid, refusal, SwarmError } from '../../../base/index.js';
-import { membersOfGroups } from '../../../specs/groups.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
@@ -294,7 +294,7 @@ export function withCompanions(
     const ofTasks = liveTasksOf(tx, [volume]).filter(isRunnable).filter(isOnNode).flatMap(localVolumesOf);
     const users = servicesOf(tx, [volume]);
     const ofServices = users.flatMap((service) => companionsIn(service, volume, recorded));
-    const ofGroups = membersOfGroups(tx, ties === 'groups' ? users : [])
+    const ofGroups = servicesGroupedWith(tx, ties === 'groups' ? users : [])
       .flatMap(volumePatterns)
       .filter((other) => recorded.includes(other));
     for (const other of [...ofTasks, ...ofServices, ...ofGroups]) {

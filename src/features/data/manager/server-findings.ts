@@ -27,7 +27,7 @@ import {
   type Writer,
   type WrittenMount,
 } from '../model/index.js';
-import { sharingContextIn } from './server-claims.js';
+import { sharingContextIn } from './server-permits.js';
 
 interface Running {
   readonly service: Service;

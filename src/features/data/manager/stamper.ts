@@ -17,7 +17,7 @@ import {
 } from '../model/index.js';
 import { askNodes } from './ask-nodes.js';
 import { checkHome } from './checks.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
@@ -39,13 +39,13 @@ const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 10 * MINUTE_MS, perLaneMax: 4
 export class Stamper implements Component {
   constructor(
     private readonly deps: DataDeps,
-    private readonly claims: VolumeClaims,
+    private readonly locks: VolumeLocks,
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
     const queue = new VolumeWorkQueue(RETRIES, {
       ...this.deps,
-      claims: this.claims,
+      locks: this.locks,
       reconcile: (nodeId, volume, inner) => this.#reconcile(nodeId, volume, inner),
       failureMessage: 'cannot stamp, will retry',
     });

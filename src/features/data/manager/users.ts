@@ -19,7 +19,7 @@ import {
 } from '../../../api/index.js';
 import { newId } from '../../../base/index.js';
 import { pinned, pinnedTask, pinOf } from '../../../specs/data-pin.js';
-import { membersOfGroups } from '../../../specs/groups.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../../specs/labels.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
@@ -77,7 +77,7 @@ export function liveTasksOf(tx: ReadTransaction, volumes: readonly string[]): re
  */
 export function servicesTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Service[] {
   const users = servicesOf(tx, volumes);
-  return [...new Set([...users, ...membersOfGroups(tx, users)])];
+  return [...new Set([...users, ...servicesGroupedWith(tx, users)])];
 }
 
 /** The ids of the services that restart after a move of the volumes, and for which the client therefore waits. */
@@ -92,7 +92,7 @@ export function servicesRestartedWith(tx: ReadTransaction, volumes: readonly str
  * other tasks of their groups of services, unless those have volumes with files of their own.
  */
 export function tasksTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly Task[] {
-  const ofGroups = membersOfGroups(tx, servicesOf(tx, volumes))
+  const ofGroups = servicesGroupedWith(tx, servicesOf(tx, volumes))
     .flatMap(({ id }) => tx.find('task', by.service(id)))
     .filter((task) => !hasEnded(task) && dataOfTask(tx, task).every(({ volume }) => movesWithoutCopy(tx, volume)));
   return [...new Set([...liveTasksOf(tx, volumes), ...ofGroups])];

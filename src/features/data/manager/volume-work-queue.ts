@@ -1,9 +1,9 @@
 import { errorText, RetryByKey, type RetryByKeyOptions } from '../../../base/index.js';
-import type { VolumeClaims } from './claims.js';
+import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps } from './deps.js';
 
 export interface VolumeWorkDeps extends Pick<DataDeps, 'clock' | 'log'> {
-  readonly claims: VolumeClaims;
+  readonly locks: VolumeLocks;
   readonly reconcile: (nodeId: string, volume: string, signal: AbortSignal) => Promise<void>;
   /** The log's message after a failure. */
   readonly failureMessage: string;
@@ -17,14 +17,14 @@ export class VolumeWorkQueue {
   /** A key is a node's id and a volume. */
   readonly #queue: RetryByKey;
 
-  constructor(retries: RetryByKeyOptions, { clock, log, claims, reconcile, failureMessage }: VolumeWorkDeps) {
+  constructor(retries: RetryByKeyOptions, { clock, log, locks, reconcile, failureMessage }: VolumeWorkDeps) {
     this.#queue = new RetryByKey(retries, {
       clock,
       log,
       laneOf: (key) => key.split(' ')[0] ?? '',
       work: (key, signal) => {
         const [nodeId = '', volume = ''] = key.split(' ');
-        return claims.whileFree(volume, signal, (inner) => reconcile(nodeId, volume, inner));
+        return locks.whileFree(volume, signal, (inner) => reconcile(nodeId, volume, inner));
       },
       onFailure: (key, _attempts, error) => log.debug({ key, error: errorText(error) }, failureMessage),
     });

@@ -1,7 +1,7 @@
 // The nodes of a replicated group's members. A member keeps the node of its volumes while it does not run.
 import { isOnNode, isRunnable, nameOf, type Node, type Service } from '../../../api/index.js';
 import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
-import { membersOfGroups } from '../../../specs/groups.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { fellowMembers, memberCount, memberOf } from '../../../specs/members.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -31,7 +31,7 @@ export function memberPlaces(tx: ReadTransaction, service: Service): readonly Me
 /** The members that one of the volumes ties to its node. */
 export function membersTiedTo(tx: ReadTransaction, volumes: readonly string[]): readonly MemberPlace[] {
   const users = servicesOf(tx, volumes);
-  return [...new Set([...users, ...membersOfGroups(tx, users)])].flatMap((service) =>
+  return [...new Set([...users, ...servicesGroupedWith(tx, users)])].flatMap((service) =>
     memberPlaces(tx, service).filter(
       (member) => member.service.id === service.id && member.volumes.some((volume) => volumes.includes(volume)),
     ),
@@ -65,7 +65,7 @@ function placesIn(tx: ReadTransaction, service: Service): readonly MemberPlace[]
   // A service that is stopped or scaled to 0 keeps its volumes.
   const firstSlots = Array.from({ length: Math.max(1, memberCount(service)) }, (_, at) => BigInt(at + 1));
   const slots = usedSlots.size > 0 ? [...usedSlots] : firstSlots;
-  const patterns = new Set([service, ...membersOfGroups(tx, [service])].flatMap(volumePatterns));
+  const patterns = new Set([service, ...servicesGroupedWith(tx, [service])].flatMap(volumePatterns));
   return slots.map((slot) => {
     const records = [...patterns].flatMap(
       (pattern) => dataRecord(tx, isPerSlot(pattern) ? volumeInSlot(pattern, slot) : pattern) ?? [],

@@ -103,7 +103,7 @@ export function ownerOf(volume: string, record: DataRecord | undefined, users: V
   // of this name.
   if (record === undefined && !services.some(({ spec }) => staysWithData(spec))) return undefined;
   const [first] = services
-    .filter((service) => claimedPaths(service, volume).length > 0)
+    .filter((service) => ownPaths(service, volume).length > 0)
     .map((service) => ({ stack: stackOf(service.spec) ?? '', sinceMs: createdMs(service) }))
     .map((one) => ({ ...one, prefixLength: volume.startsWith(`${one.stack}_`) ? one.stack.length : 0 }))
     .sort((a, b) => b.prefixLength - a.prefixLength || a.sinceMs - b.sinceMs || compareTexts(a.stack, b.stack));
@@ -164,7 +164,7 @@ function asForeign(
   users: VolumeUsers,
 ): ForeignVolume | undefined {
   const stack = stackOf(service.spec);
-  const paths = claimedPaths(service, volume);
+  const paths = ownPaths(service, volume);
   if (stack === undefined || paths.length === 0 || sharesData(service.spec?.annotations)) return undefined;
   const owner = ownerOf(volume, record, users);
   if (owner === undefined || owner === stack) return undefined;
@@ -189,7 +189,7 @@ function isUsedByOwner({ volume, owner }: ForeignVolume, users: VolumeUsers): bo
 }
 
 /** The paths at which a service of a stack mounts the volume as its stack's own. External mounts are left out. */
-function claimedPaths(service: Declared, volume: string): readonly string[] {
+function ownPaths(service: Declared, volume: string): readonly string[] {
   if (stackOf(service.spec) === undefined) return [];
   return mountsOf(service, volume).flatMap((mount) => (isExternal(mount) ? [] : cleanPath(mount.target)));
 }

@@ -13,12 +13,12 @@ interface Cluster extends Omit<GroupFacts, 'tasksOf'> {
 /** The scheduler's view of the groups of services that run on one node. */
 export class GroupPlaces {
   readonly #groups = new Groups();
-  /** Ids of the members' tasks, by the name of the service. Undefined after a service has joined a group. */
+  /** Ids of the services' tasks, by the name of the service. Undefined after a service has joined a group. */
   #taskIds: SetMap<string, string> | undefined;
   readonly #facts: GroupFacts;
 
   constructor(private readonly cluster: Cluster) {
-    this.#facts = { ...cluster, tasksOf: (member) => this.#tasksOf(member) };
+    this.#facts = { ...cluster, tasksOf: (service) => this.#tasksOf(service) };
   }
 
   get isEmpty(): boolean {
@@ -27,9 +27,9 @@ export class GroupPlaces {
 
   /** Returns whether the service is or was in a group. */
   updateService(service: Service, isGone: boolean): boolean {
-    const wasMember = this.#groups.has(nameOf(service));
+    const wasGrouped = this.#groups.has(nameOf(service));
     const concerns = this.#groups.update(service, isGone);
-    if (concerns && wasMember !== this.#groups.has(nameOf(service))) this.#taskIds = undefined;
+    if (concerns && wasGrouped !== this.#groups.has(nameOf(service))) this.#taskIds = undefined;
     return concerns;
   }
 
@@ -74,11 +74,11 @@ export class GroupPlaces {
     return { nodeId: undefined, why: `its group ${name} ${where}, which is ${trouble}` };
   }
 
-  #tasksOf(member: Service): readonly Task[] {
+  #tasksOf(service: Service): readonly Task[] {
     if (this.#taskIds === undefined) {
       this.#taskIds = new SetMap();
       for (const task of this.cluster.tasks.values()) this.noteTask(task);
     }
-    return [...this.#taskIds.get(nameOf(member))].flatMap((id) => this.cluster.tasks.get(id) ?? []);
+    return [...this.#taskIds.get(nameOf(service))].flatMap((id) => this.cluster.tasks.get(id) ?? []);
   }
 }

@@ -12,7 +12,7 @@ export interface GroupFacts {
   record(volume: string): DataRecord | undefined;
   node(id: string): Node | undefined;
   nodes(): readonly Node[];
-  tasksOf(member: Service): Iterable<Task>;
+  tasksOf(service: Service): Iterable<Task>;
 }
 
 export interface GroupHome {
@@ -24,19 +24,19 @@ export interface GroupHome {
 /** Services that run on one node. No record names that node: it follows from their volumes and their tasks. */
 export class Group {
   readonly name: string;
-  /** The local volumes that all tasks of a member share, sorted. */
+  /** The local volumes that all tasks of a service share, sorted. */
   readonly volumes: readonly string[];
   readonly #check = new DirtyCheck();
   readonly #allowed = new WeakMap<Node, boolean>();
 
-  constructor(readonly members: readonly Service[]) {
-    this.name = members[0]?.spec?.annotations?.labels[GROUP_LABEL] ?? '';
-    this.volumes = [...new Set(members.flatMap(volumePatterns))].filter((volume) => !isPerSlot(volume)).sort();
+  constructor(readonly services: readonly Service[]) {
+    this.name = services[0]?.spec?.annotations?.labels[GROUP_LABEL] ?? '';
+    this.volumes = [...new Set(services.flatMap(volumePatterns))].filter((volume) => !isPerSlot(volume)).sort();
   }
 
   /**
    * The group's node: that of its volumes, or else the one with most of its tasks. Undefined if the next task chooses:
-   * when no task runs, their node is lost or being drained, or a member needs another node and one suits all members.
+   * when no task runs, their node is lost or being drained, or a service needs another node and one suits all services.
    */
   home(facts: GroupFacts): GroupHome | undefined {
     const records = this.volumes.flatMap((volume) => facts.record(volume) ?? []);
@@ -50,8 +50,8 @@ export class Group {
 
   #nodesInUse(facts: GroupFacts): readonly Node[] {
     const counts = new Map<string, number>();
-    for (const member of this.members) {
-      for (const task of facts.tasksOf(member)) {
+    for (const service of this.services) {
+      for (const task of facts.tasksOf(service)) {
         if (isLive(task)) counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + 1);
       }
     }
@@ -62,16 +62,16 @@ export class Group {
   }
 
   #allows(node: Node): boolean {
-    const isAllowed = this.#allowed.get(node) ?? this.members.every((member) => this.#check.fits(member, node));
+    const isAllowed = this.#allowed.get(node) ?? this.services.every((service) => this.#check.fits(service, node));
     this.#allowed.set(node, isAllowed);
     return isAllowed;
   }
 }
 
-/** The groups of a swarm. Members are known by name, because the new services of a plan have no id yet. */
+/** The groups of a swarm. Services are known by name, because the new services of a plan have no id yet. */
 export class Groups {
   readonly #keys = new Map<string, string>();
-  readonly #members = new Map<string, Map<string, Service>>();
+  readonly #services = new Map<string, Map<string, Service>>();
   readonly #built = new Map<string, Group>();
 
   constructor(services: readonly Service[] = []) {
@@ -94,23 +94,23 @@ export class Groups {
     if (before !== undefined) {
       this.#keys.delete(name);
       this.#built.delete(before);
-      this.#members.get(before)?.delete(name);
-      if (this.#members.get(before)?.size === 0) this.#members.delete(before);
+      this.#services.get(before)?.delete(name);
+      if (this.#services.get(before)?.size === 0) this.#services.delete(before);
     }
     if (key === undefined) return before !== undefined;
     this.#keys.set(name, key);
     this.#built.delete(key);
-    this.#members.set(key, (this.#members.get(key) ?? new Map<string, Service>()).set(name, service));
+    this.#services.set(key, (this.#services.get(key) ?? new Map<string, Service>()).set(name, service));
     return true;
   }
 
-  /** The group of a service. It stays the same object until a member changes. */
+  /** The group of a service. It stays the same object until a service changes. */
   of(serviceName: string): Group | undefined {
     const key = this.#keys.get(serviceName);
     if (key === undefined) return undefined;
-    const members = (): readonly Service[] =>
-      [...(this.#members.get(key)?.values() ?? [])].sort((a, b) => compareTexts(nameOf(a), nameOf(b)));
-    const group = this.#built.get(key) ?? new Group(members());
+    const services = (): readonly Service[] =>
+      [...(this.#services.get(key)?.values() ?? [])].sort((a, b) => compareTexts(nameOf(a), nameOf(b)));
+    const group = this.#built.get(key) ?? new Group(services());
     this.#built.set(key, group);
     return group;
   }

@@ -38,7 +38,7 @@ export class Strays {
     const strays = [...groups].flatMap((group) => {
       const home = group.home(facts);
       const isStray = (task: Task): boolean => isLive(task) && task.nodeId !== '' && task.nodeId !== home?.nodeId;
-      return (home === undefined ? [] : group.members).flatMap((service) =>
+      return (home === undefined ? [] : group.services).flatMap((service) =>
         [...facts.tasksOf(service)].filter(isStray).map((task) => ({ task, service })),
       );
     });

@@ -1,23 +1,23 @@
 import { expect, it } from 'vitest';
 
 import { aborted, NEVER } from '../../../base/index.js';
-import { VolumeClaims } from './claims.js';
+import { VolumeLocks } from './volume-locks.js';
 
-it("ends the leader's own work on a volume when a command claims it, and begins none until the release", async () => {
-  const claims = new VolumeClaims();
+it("ends the leader's own work on a volume when a command locks it, and begins none until the release", async () => {
+  const locks = new VolumeLocks();
   const signals: AbortSignal[] = [];
   const work = (volume: string): Promise<void> =>
-    claims.whileFree(volume, NEVER, async (signal) => {
+    locks.whileFree(volume, NEVER, async (signal) => {
       signals.push(signal);
       if (volume === 'pg' && signals.length === 1) await aborted(signal);
     });
   const waiting = work('pg');
   {
-    using _ = claims.claim(['pg']);
+    using _ = locks.lock(['pg']);
     await waiting;
     await expect(work('pg')).rejects.toThrow('moving or restoring');
     await work('other');
-    expect(() => claims.claim(['other', 'pg'])).toThrow('moving or restoring');
+    expect(() => locks.lock(['other', 'pg'])).toThrow('moving or restoring');
   }
   await work('pg');
   expect(signals.map((signal) => signal.aborted)).toEqual([true, false, false]);

@@ -39,7 +39,7 @@ import {
  * or undefined if it may start. It also stores in the volume's record which service serves those files, and stops an
  * older task that has the files if this task replaces it.
  *
- * Despite the name, this has nothing to do with the claim (the lock) that a command has on a volume.
+ * It has the name of its RPC, and assigns no volume.
  */
 export function claimDatabase(
   tx: WriteTransaction,

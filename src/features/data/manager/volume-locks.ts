@@ -1,40 +1,40 @@
 import { LinkedController, refusal, WakeUp, type SwarmError } from '../../../base/index.js';
 
 /**
- * Locks volumes on the leader, so that only one command at a time works on a volume. A lock is called a claim. While a
- * volume is claimed, the leader's background work on it is aborted.
+ * Locks volumes on the leader, so that only one command at a time works on a volume. While a
+ * volume is locked, the leader's background work on it is aborted.
  */
-export class VolumeClaims {
-  /** Notified when a claim ends. */
+export class VolumeLocks {
+  /** Notified when a lock ends. */
   readonly released = new WakeUp();
-  readonly #claimed = new Set<string>();
+  readonly #locked = new Set<string>();
   /** The background work that is in progress: the controller that aborts it, and its volume. */
   readonly #working = new Map<LinkedController, string>();
 
   has(volume: string): boolean {
-    return this.#claimed.has(volume);
+    return this.#locked.has(volume);
   }
 
   /** Locks the volumes until the result is disposed. Throws if another command has locked one of them. */
-  claim(volumes: readonly string[]): Disposable {
+  lock(volumes: readonly string[]): Disposable {
     const taken = volumes.find((volume) => this.has(volume));
-    if (taken !== undefined) throw beingClaimed(taken);
-    for (const volume of volumes) this.#claimed.add(volume);
-    for (const [work, volume] of this.#working) if (this.has(volume)) work.abort(beingClaimed(volume));
+    if (taken !== undefined) throw beingLocked(taken);
+    for (const volume of volumes) this.#locked.add(volume);
+    for (const [work, volume] of this.#working) if (this.has(volume)) work.abort(beingLocked(volume));
     return {
       [Symbol.dispose]: () => {
-        for (const volume of volumes) this.#claimed.delete(volume);
+        for (const volume of volumes) this.#locked.delete(volume);
         this.released.notify();
       },
     };
   }
 
   /**
-   * Runs background work on a volume, and aborts it if a command claims the volume. Otherwise a request that waits for
+   * Runs background work on a volume, and aborts it if a command locks the volume. Otherwise a request that waits for
    * its node to connect could arrive after those of the command, and undo them.
    */
   async whileFree(volume: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    if (this.has(volume)) throw beingClaimed(volume);
+    if (this.has(volume)) throw beingLocked(volume);
     using lifetime = new LinkedController(signal);
     this.#working.set(lifetime, volume);
     try {
@@ -45,6 +45,6 @@ export class VolumeClaims {
   }
 }
 
-function beingClaimed(volume: string): SwarmError {
+function beingLocked(volume: string): SwarmError {
   return refusal(`another command is moving or restoring volume ${volume}: wait until that has ended`);
 }
