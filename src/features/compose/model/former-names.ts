@@ -3,6 +3,7 @@ import { isSwarmImage, type DataCopy, type DataRecord, type VolumeUse } from '..
 import {
   DATABASES,
   holdsLatestFiles,
+  IMAGE_VOLUME_LABEL,
   isPerSlot,
   slotOfVolume,
   VolumeUsers,
@@ -43,20 +44,25 @@ export function noteFormerVolumes(
   }
 }
 
-function stepToKeep(project: Project, { record: { stack, volume, keptFor }, key }: FormerVolume): string {
+/** What to write into the Compose file, so that the project uses the volume again. */
+export function stepToKeep(project: Project, { record: { stack, volume, keptFor, uses }, key }: FormerVolume): string {
   const folder = folderOfVolume(stack, volume);
   if (folder !== undefined) return `write ${settingText(writtenPath(folder.path), 'name', volume)}`;
-  if (key === undefined) return `mount a volume with "name: ${volume}" at ${keptFor?.target}`;
-  const name = project.volumes?.[key]?.name ?? '';
+  const { name = '', labels = {} } = project.volumes?.[key ?? ''] ?? {};
+  // The volume for an image's `VOLUME` is not in the user's file.
+  if (key === undefined || IMAGE_VOLUME_LABEL in labels)
+    return `mount a volume with "name: ${volume}" at ${keptFor?.target ?? uses[0]?.target}`;
   return `give the volume ${key} "name: ${isPerSlot(name) ? stack + name.slice(project.name.length) : volume}"`;
 }
 
 /**
- * Guesses whether this project was deployed before under another stack name. If so, it returns that old stack's
- * volumes. Many projects have a volume `data` or a service `db`, so the guess is strict. Every volume of the old stack
- * must be unused, and must have been mounted by the same service, with the same image and at the same path, as in this
- * project. Unrelated projects also run the same databases, so the old stack must also have a volume that holds no
- * database, or be named like the project's folder.
+ * If this project was deployed before under another stack name, returns that old stack's volumes. That is certain if a
+ * service continues on one of them under its old name, as the guide to renaming advises.
+ *
+ * Otherwise it is a guess. Many projects have a volume `data` or a service `db`, so the guess is strict. Every volume
+ * of the old stack must be unused, and must have been mounted by the same service, with the same image and at the same
+ * path, as in this project. Unrelated projects also run the same databases, so the old stack must also have a volume
+ * that holds no database, or be named like the project's folder.
  */
 export function formerVolumesOf(
   project: Project,
@@ -70,9 +76,18 @@ export function formerVolumesOf(
   const isRepeated = ({ volume, uses, keptFor }: DataRecord): boolean =>
     isUnused(volume) &&
     uses.some((use) => (keptFor === undefined ? mountsAt(project, use).length > 0 : hasSameProgram(project, use)));
-  return [...Map.groupBy(records.filter(isOfOtherStack), ({ stack }) => stack).values()].flatMap((ofStack) => {
-    const volumes = ofStack.flatMap((record) => asFormerVolume(project, record) ?? []);
-    return ofStack.every(isRepeated) && volumes.some(isDistinctive) ? volumes : [];
+  const isContinued = ({ volume, uses }: DataRecord): boolean =>
+    uses
+      .flatMap((use) => mountsAt(project, use))
+      .some((key) => slotOfVolume(project.volumes?.[key]?.name ?? '', volume) !== undefined);
+  const continued = new Set(
+    records.filter((one) => isUnused(one.volume) && isContinued(one)).map(({ stack }) => stack),
+  );
+  return [...Map.groupBy(records.filter(isOfOtherStack), ({ stack }) => stack)].flatMap(([stack, ofStack]) => {
+    const repeated = ofStack.filter(isRepeated);
+    const volumes = repeated.flatMap((record) => asFormerVolume(project, record) ?? []);
+    const isLikely = repeated.length === ofStack.length && volumes.some(isDistinctive);
+    return isLikely || continued.has(stack) ? volumes : [];
   });
 }
 

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { create, DataRecordSchema } from '../../../api/index.js';
-import { formerVolumesOf } from './former-names.js';
+import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
+import { formerVolumesOf, stepToKeep } from './former-names.js';
 import { Remarks } from './remarks.js';
 
 it('says each kind once, with its keys', () => {
@@ -49,4 +50,32 @@ it.each([
   });
   const former = formerVolumesOf({ name: 'shop', services }, { records, directory: '/srv/shop' }, () => true);
   expect(former.find(({ key }) => key === 'postgres')?.record.volume).toBe(wanted);
+});
+
+it.each([
+  ['old_pg', 'old_pg'],
+  ['pgdata', 'pgdata'],
+  ['old_pg-{{.Task.Slot}}', 'old_pg-1'],
+])('knows a renamed stack by the name %s, whatever else that stack once had', (name, volume) => {
+  const mounting = (image: string, source: string) => ({ image, volumes: [{ type: 'volume', source, target: '/d' }] });
+  const project = {
+    name: 'shop',
+    services: { db: mounting('postgres', 'pg'), kv: mounting('redis', 'kv-d') },
+    volumes: { pg: { name }, 'kv-d': { name: 'shop_kv-d', labels: { [IMAGE_VOLUME_LABEL]: 'true' } } },
+  };
+  const record = (ofVolume: string, service: string, image: string) =>
+    create(DataRecordSchema, {
+      volume: ofVolume,
+      stack: 'old',
+      uses: [{ service, stack: 'old', image, target: '/d' }],
+    });
+  const records = [
+    record(volume, 'old_db', 'postgres'),
+    record('old_kv-d', 'old_kv', 'redis'),
+    record('old_cache', 'old_removed', 'memcached'),
+  ];
+  const left = formerVolumesOf(project, { records, directory: '/srv/shop' }, () => true).filter(
+    ({ key }) => key !== 'pg',
+  );
+  expect(left.map((former) => stepToKeep(project, former))).toEqual(['mount a volume with "name: old_kv-d" at /d']);
 });
