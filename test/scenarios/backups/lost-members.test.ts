@@ -233,3 +233,12 @@ it('shows no earlier failure while a member starts after a move or a restore', a
     [true, undefined],
   ]);
 });
+
+it('undoes for a majority of the members what one restore has done, but not what several have', async () => {
+  const { swarm } = await Groups.start(FIXED_PRIMARY, true);
+  const undo = 'data restore ha_db2 ha_db3 --undo --yes';
+  await swarm.succeed('data restore ha_db1 ha_db2 ha_db3 --yes');
+  await swarm.succeed(undo);
+  await swarm.succeed('data restore ha_db2 --yes');
+  expect((await swarm.run(undo)).err).toContain('take the majority');
+});

@@ -73,10 +73,14 @@ function tryToChoose(all: readonly Snapshot[], selector: SnapshotSelector): read
 }
 
 /** Refuses the switch to the restored files if it would harm a replicated group. */
-export function checkGroups(tx: ReadTransaction, volumes: readonly RestoredVolume[]): void {
+export function checkGroups(tx: ReadTransaction, mode: RestoreMode, volumes: readonly RestoredVolume[]): void {
   const places = volumes.map(placeOf);
   const targetsOf = (some: typeof places) => new Map(some.map(({ volume, nodeId }) => [volume, nodeId]));
-  checkMembersOfRestore(tx, targetsOf(places), targetsOf(places.filter(({ homeId }) => isNodeLost(tx, homeId))));
+  const lost = targetsOf(places.filter(({ homeId }) => isNodeLost(tx, homeId)));
+  // What one restore has switched goes back together. A member whose volume was gone has nothing to return to.
+  const restoreIds = new Set(places.map(({ volume }) => dataRecord(tx, volume)?.replaced?.restoreId));
+  const isOneUndo = mode === RestoreMode.UNDO && places.length > 1 && restoreIds.size === 1;
+  checkMembersOfRestore(tx, targetsOf(places), lost, isOneUndo);
 }
 
 /** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */

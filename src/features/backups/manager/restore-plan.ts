@@ -101,7 +101,7 @@ export class RestorePlanner {
     }
     const affected = volumes.filter((restored) => this.#changes(restored));
     const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
-    if (switches) deps.store.view((tx) => checkGroups(tx, affected));
+    if (switches) deps.store.view((tx) => checkGroups(tx, request.mode, affected));
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
     const changing = switches ? affected.map((restored) => withStateOfHome(restored, copies)) : affected;

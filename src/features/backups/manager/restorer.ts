@@ -277,7 +277,7 @@ export class Restorer implements Component {
     await this.#change(restore.id, (_, tx) => {
       checkNodes(tx, restore);
       // Another member may have failed since the plan. The restore then waits for it.
-      checkGroups(tx, restore.volumes);
+      checkGroups(tx, mode, restore.volumes);
       replacer.hold(tx, restore.id, places);
       this.#unswapped.add(restore.id);
       return { state: Restore_State.SWITCHING };

@@ -51,10 +51,16 @@ export function neededMemberWarnings(
  * Refuses a restore that would take a member from a node that is up to the node of another, or that would take the
  * majority from its group. A restore of all members that run sets the whole group back, which needs that outage.
  * @param lost those of the targets whose volumes have lost their node. The restore chooses for them, or warns.
+ * @param mayStopAll whether the outage is needed even if some members keep running.
  */
-export function checkMembersOfRestore(tx: ReadTransaction, targets: VolumePlaces, lost: VolumePlaces): void {
+export function checkMembersOfRestore(
+  tx: ReadTransaction,
+  targets: VolumePlaces,
+  lost: VolumePlaces,
+  mayStopAll: boolean,
+): void {
   for (const { members, stops, placements } of groupsAffectedBy(tx, targets, lost)) {
-    const isWhole = members.filter(isRunning).every((member) => stops.includes(member));
+    const isWhole = mayStopAll || members.filter(isRunning).every((member) => stops.includes(member));
     const takesMajority = !isWhole && hasMajority(members) && !hasMajorityWithout(stops, members);
     const objection = objectionTo({ stops: takesMajority ? stops : [], placements }, members);
     if (objection !== undefined) throw refusal(objectionWords(tx, 'restore', objection));

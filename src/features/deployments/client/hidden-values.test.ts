@@ -70,3 +70,9 @@ it('hides them in the last lines of a log, unless the user asks for them', async
   expect(await new HiddenValues('shop').lines(connectionTo([WEB]), lines)).toEqual(['token (hidden)', '(hidden)']);
   expect(await told('bad sesame-token', connectionTo([WEB], true))).toBe('bad sesame-token');
 });
+
+it('hides the values of a service that appears while the command runs', async () => {
+  const hidden = new HiddenValues('shop');
+  await hidden.lines(connectionTo([]), ['starting']);
+  expect(await hidden.lines(connectionTo([WEB]), ['token sesame-token'])).toEqual(['token (hidden)']);
+});
