@@ -16,6 +16,7 @@ export const SIMULATORS = {
   data: { seeds: 100, about: 'a careless user with a database, and moves of volumes that fail' },
   takeovers: { seeds: 100, about: 'a careless user who takes a Compose project over, and goes back' },
   copies: { seeds: 100, about: 'pairs of actions that leave copies of volumes, in applications of all shapes' },
+  members: { seeds: 100, about: 'replicated groups that are updated, drained and moved while members fail' },
   bugs: { seeds: 10, about: 'errors in random functions of random features' },
   crowds: { seeds: 100, about: 'many tasks that compete for resources' },
   volumes: { seeds: 100, about: 'cluster volumes with faulty plugins' },

@@ -30,6 +30,11 @@ export function sharesChange(update: SpecChange, other: SpecChange): boolean {
   });
 }
 
+/** Whether two specs differ at most by a restart or their placement. */
+export function sameVersion(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  return isDeepStrictEqual(settingsOf(one), settingsOf(other));
+}
+
 function settingsOf(spec: TaskSpec | undefined): Settings {
   return spec === undefined ? new Map() : settingsOfSpec(spec);
 }

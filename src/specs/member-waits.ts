@@ -1,4 +1,4 @@
-// For which member an update or a safe drain waits. Both describe their next step to the rule in `member-rule.ts`.
+// For which member an update, a safe drain or a move waits. They describe their next step to the rule in `member-rule.ts`.
 import {
   effectiveUpdate,
   hasHealthCheck,
@@ -12,6 +12,7 @@ import {
   UpdateStatus_UpdateState,
   type Service,
   type Task,
+  type TaskSpec,
 } from '../api/index.js';
 import { isFailing, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
 import { objectionTo, type Trial } from './member-rule.js';
@@ -80,6 +81,14 @@ export function awaitedByDrain(service: Service, nodeId: string, swarm: SwarmObj
   return objections.find((objection) => objection?.kind === 'missing member')?.other;
 }
 
+/** The member without which a move would refuse to take the group's members off the node. */
+export function awaitedByMove(service: Service, nodeId: string, swarm: SwarmObjects): Member | undefined {
+  const members = membersWith(service, swarm);
+  const here = members.filter((member) => member.nodeId === nodeId);
+  const objections = here.map((member) => objectionTo({ stops: [member] }, members));
+  return objections.find((objection) => objection?.kind === 'missing member')?.other;
+}
+
 /** What another member tells about the version that the service's update brings to the task. */
 function trialOn(other: Member, service: Service, task: Task, nowMs: number): Trial {
   const { replica, service: otherService } = other;
@@ -98,15 +107,23 @@ function trialOn(other: Member, service: Service, task: Task, nowMs: number): Tr
   return taskState(last) === TaskState.RUNNING ? 'passed' : 'unproven';
 }
 
-/** Whether another member has tried the same version while this update waited, and has been rolled back. */
-function hasGivenUp(other: Member, service: Service, task: Task): boolean {
-  if (!isRolledBack(other.service)) return false;
+/**
+ * Whether another member has tried the same version while this update waited, and has left it again: by a rollback, or
+ * for a third version without having been healthy.
+ */
+function hasGivenUp({ service: otherService, replica }: Member, service: Service, task: Task): boolean {
   const update = { before: task.spec, after: service.spec?.task };
-  const current = other.service.spec?.task;
+  const current = otherService.spec?.task;
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
-  return (other.replica?.tasks ?? [])
-    .filter((old) => hasStarted(old) && !sameProgram(current, old.spec) && statusMs(old) >= sinceMs)
-    .some(({ spec }) => sharesChange(update, { before: current, after: spec }));
+  const left = (replica?.tasks ?? []).filter(
+    (old) => hasStarted(old) && !sameProgram(current, old.spec) && statusMs(old) >= sinceMs,
+  );
+  if (isRolledBack(otherService))
+    return left.some(({ spec }) => sharesChange(update, { before: current, after: spec }));
+  const isLikeUpdate = (spec: TaskSpec | undefined): boolean =>
+    sharesChange(update, { before: task.spec, after: spec });
+  const tried = left.filter(({ spec }) => isLikeUpdate(spec));
+  return tried.length > 0 && !tried.some(({ wasHealthy }) => wasHealthy) && !isLikeUpdate(current);
 }
 
 function isRolledBack({ updateStatus }: Service): boolean {

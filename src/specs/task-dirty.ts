@@ -17,7 +17,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { isSwarmError } from '../base/index.js';
+import { cachedIfFrozen, isSwarmError } from '../base/index.js';
 import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
 import { keptMountsOf, withKeptMounts } from './kept-mounts.js';
 import { meetsNeeds, needsOf } from './needs.js';
@@ -104,10 +104,15 @@ export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefi
   return one === other || equals(TaskSpecSchema, withKeptMounts(one, []), withKeptMounts(other, []), STRICT);
 }
 
+/** A waiting member of a replicated group compares the same stored specs twice a second. */
+const programComparer = cachedIfFrozen((one: TaskSpec) =>
+  cachedIfFrozen((other: TaskSpec) => compare({ ...one, placement: other.placement }, other).equalButPullOptions),
+);
+
 /** Whether two specs run the same program, ignoring the placement and the registry password. */
 export function sameProgram(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
-  return one === other || compare({ ...one, placement: other.placement }, other).equalButPullOptions;
+  return one === other || programComparer(one)(other);
 }
 
 export function sameEndpointSpec(one: EndpointSpec | undefined, other: EndpointSpec | undefined): boolean {

@@ -179,6 +179,22 @@ describe('a version that has failed on another member', () => {
     expect(images()).toEqual(NEW);
   });
 
+  it('stops there, although that one is corrected alone', async () => {
+    await run(...members('db:1'), DEPLOY);
+    const reached = startsOf('bad');
+    await run(...members('bad'), 'deploy --detach', 'advance 1m');
+    const [failed = ''] = [...reached].map((name) => name.split('.')[0]);
+    await run(`service update ${failed} --image db:2 --detach`, 'advance 2m');
+    expect([images(), reached.size]).toEqual([['db:1', 'db:1', 'db:2'], 1]);
+  });
+
+  it('is not assumed of a member that was healthy in it, and has got a third one', async () => {
+    await run(...members('db:1'), DEPLOY, 'image db:3 start=5s', ...members('db:2'), 'deploy --detach', 'advance 9s');
+    const [first] = running().filter(({ spec }) => imageOfSpec(spec) === 'db:2');
+    await run(`service update ${serviceNameOf(first!)} --image db:3 --detach`, 'advance 2m');
+    expect(images()).toEqual(['db:2', 'db:2', 'db:3']);
+  });
+
   it('stops there, although that one loses its node and a majority is left', async () => {
     await run('nodes w4 w5', ...members('db:1', 5), DEPLOY, ...members('bad', 5), 'deploy --detach', 'advance 1m');
     const lost = ['w1', 'w2', 'w3', 'w4', 'w5'].find((node) => !nodes().includes(node));

@@ -1,8 +1,17 @@
-import { hasEnded, isRunnable, isStandingBy, TaskState, taskState, type Service, type Task } from '../../api/index.js';
+import {
+  hasEnded,
+  isPaused,
+  isRunnable,
+  isStandingBy,
+  TaskState,
+  taskState,
+  type Service,
+  type Task,
+} from '../../api/index.js';
 import { SetMap, type Instant, type Pace } from '../../base/index.js';
 import { objectsIn } from '../../specs/member-health.js';
 import { awaitedMember } from '../../specs/member-waits.js';
-import { memberOf } from '../../specs/members.js';
+import { memberCount, memberOf } from '../../specs/members.js';
 import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import { taskWait } from '../../specs/waits.js';
@@ -100,7 +109,7 @@ export class Handovers {
       const old = withHealthNoted(tx, service, incumbent);
       if (!canTakeOver(tx, task)) return;
       if (!this.#hasTurn(tx, service)) return this.#queued.add(service.id, task.id);
-      if (awaitedMember(service, old, objectsIn(tx), nowMs) !== undefined) return void this.#members.add(task.id);
+      if (waitsAsMember(tx, service, old, nowMs)) return void this.#members.add(task.id);
       tx.update('task', { ...old, desiredState: TaskState.SHUTDOWN });
       this.#underWay.add(service.id, task.id);
     }
@@ -140,6 +149,12 @@ export class Handovers {
     const incumbentId = standby?.taskId ?? '';
     if (this.#byIncumbent.get(incumbentId) === id) this.#byIncumbent.delete(incumbentId);
   }
+}
+
+/** The replica on which a paused update has failed may be gone by now. */
+function waitsAsMember(tx: ReadTransaction, service: Service, incumbent: Task, nowMs: number): boolean {
+  const hasFailed = isPaused(service) && memberCount(service) > 1 && incumbent.wasHealthy === true;
+  return hasFailed || awaitedMember(service, incumbent, objectsIn(tx), nowMs) !== undefined;
 }
 
 /** Notes that a member's own version works. After a crash it then restarts in that version, and goes on waiting. */

@@ -3,6 +3,7 @@ import type { Pace } from '../../base/index.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
 import { type Batch, by, type ObjectEvent, type WriteTransaction } from '../../store/index.js';
 import { reconciling, type OrchestratorDeps } from './deps.js';
+import { pauseIfFailureIsRemoved } from './failed-members.js';
 import { serviceMode } from './mode.js';
 import { planReplicated, type ReplicatedPlan } from './replicated-plan.js';
 import { isLost, type RestartContext } from './restart-supervisor.js';
@@ -111,6 +112,7 @@ class ReplicatedRules implements ServiceRules {
       if (pace.isDue()) await pace.rest();
     }
     if (plan.incomplete) this.work.serviceDirty(service.id);
+    pauseIfFailureIsRemoved(batch, service, plan, context.nowMs);
     for (const slot of plan.remove) {
       for (const task of slot) {
         if (isRunnable(task)) this.work.desire(batch, task, TaskState.REMOVE);

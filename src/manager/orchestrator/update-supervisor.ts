@@ -17,10 +17,11 @@ import {
 } from '../../api/index.js';
 import type { Instant, Pace, Random } from '../../base/index.js';
 import { isFailing, objectsIn } from '../../specs/member-health.js';
+import { sameVersion } from '../../specs/member-versions.js';
 import { awaitedMember } from '../../specs/member-waits.js';
 import { memberOf } from '../../specs/members.js';
 import { replicasOf } from '../../specs/replicas.js';
-import { isOfCurrentVersion, sameProgram, type DirtyCheck } from '../../specs/task-dirty.js';
+import { isOfCurrentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
@@ -379,10 +380,14 @@ export class UpdateSupervisor {
 function forgetLostHealth(tx: WriteTransaction, service: Service, slots: readonly Slot[], nowMs: number): void {
   for (const slot of slots) {
     const task = tx.get('task', slot.find(({ wasHealthy }) => wasHealthy)?.id ?? '');
-    const waitsAlready = slot.some((mate) => isStandingBy(mate) && sameProgram(service.spec?.task, mate.spec));
-    if (task === undefined || waitsAlready) continue;
-    const [replica] = replicasOf(service, tasksIn(tx, service, task));
-    if (isFailing(replica, nowMs)) tx.update('task', { ...task, wasHealthy: undefined });
+    if (task === undefined) continue;
+    const mates = tasksIn(tx, service, task);
+    // A restart is no correction. It may have shut down the task that stood by.
+    const waitsAlready = mates.some(
+      ({ standby, spec }) => standby?.taskId === task.id && sameVersion(service.spec?.task, spec),
+    );
+    const [replica] = replicasOf(service, mates);
+    if (!waitsAlready && isFailing(replica, nowMs)) tx.update('task', { ...task, wasHealthy: undefined });
   }
 }
 

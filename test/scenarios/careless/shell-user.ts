@@ -62,8 +62,10 @@ export abstract class ShellUser<Stage extends ShellStage, Self> {
     const args = line.trim().split(/ +/);
     const command = commandIn(args);
     const lacks = (flag: string): boolean => command?.flags.includes(flag) === true && !args.includes(flag);
-    const waits = lacks('--timeout') && !args.includes('--detach') && (args.includes('--wait') || !lacks('--wait'));
-    args.splice(2, 0, ...(lacks('--yes') ? ['--yes'] : []), ...(waits ? ['--timeout', this.waitLimit] : []));
+    const movesData = args.includes('--move-data');
+    const waits = lacks('--timeout') && !args.includes('--detach') && (movesData || !lacks('--wait'));
+    const asks = lacks('--yes') && (movesData || command?.name !== 'node drain');
+    args.splice(2, 0, ...(asks ? ['--yes'] : []), ...(waits ? ['--timeout', this.waitLimit] : []));
     for (const one of usesIn(args.join(' '))) this.used.add(one);
     if (WATCHED.test(line)) args.push('--verbose');
     this.habits.note?.(`> swarmctl ${args.join(' ')}`);

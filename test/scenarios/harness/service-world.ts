@@ -12,7 +12,7 @@ import {
   WeightedPeerSchema,
   type Resources,
 } from '../../../src/api/index.js';
-import { SILENT_LOGGER, type Component, type Random } from '../../../src/base/index.js';
+import { SILENT_LOGGER, type Component, type FeatureLog, type Random } from '../../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../../src/consensus/group/index.js';
 import { lastBackups } from '../../../src/features/backups/model/index.js';
 import { DataServer } from '../../../src/features/data/manager/index.js';
@@ -60,6 +60,24 @@ interface Host {
   stop: (() => Promise<void>) | undefined;
 }
 
+/** What further features need of a leader. */
+export interface Leader {
+  readonly base: {
+    readonly store: MemoryStore;
+    readonly clock: SimClock;
+    readonly random: Random;
+    readonly log: FeatureLog;
+  };
+  readonly agents: AgentRequests;
+  readonly data: DataServer;
+  readonly tunnels: ReturnType<typeof createTunnels>;
+}
+
+export interface LeaderParts {
+  readonly services: readonly BoundService[];
+  readonly components: readonly Component[];
+}
+
 /**
  * The components of a leader and real agents, on virtual time and without a network. Calls take no time and nothing is
  * random, so traces are exact to a tenth of a second.
@@ -69,6 +87,8 @@ export class ServiceWorld {
   readonly store: MemoryStore;
   /** Behaviour of each task. */
   script: SimScripts = () => ({});
+  /** Builds further features for each leader. */
+  features: (leader: Leader) => LeaderParts = () => ({ services: [], components: [] });
   readonly tasks = new TaskRules({
     clock: this.clock,
     wasGiven: (nodeId, taskId) => this.#given.has(`${nodeId} ${taskId}`),
@@ -129,6 +149,7 @@ export class ServiceWorld {
       loginFor: async () => undefined,
     });
     const deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined });
+    const features = this.features({ base, agents, data, tunnels });
     this.#services = [
       control,
       deployments.service(),
@@ -138,6 +159,7 @@ export class ServiceWorld {
       data.checks(),
       planning.explain.service(),
       dispatcher.service(),
+      ...features.services,
     ];
     const components = [
       ...createOrchestrators({ ...base, startGate, firstNodeRule: firstNodeOf }),
@@ -150,6 +172,7 @@ export class ServiceWorld {
       deployments,
       dispatcher,
       data,
+      ...features.components,
       ...others,
     ];
     this.#stopLeader = this.#run(components);

@@ -10,6 +10,7 @@ import { runCrowd, SMALL_CROWD } from '../tasks/crowd.js';
 import { runData } from '../data/scenario.js';
 import { runDeployments } from '../deployments/scenario.js';
 import { earlierProgram } from '../releases/earlier-program.js';
+import { runMembers } from '../members/scenario.js';
 import { runMigrations } from '../mistakes/migrations/scenario.js';
 import { runMistakes } from '../mistakes/scenario.js';
 import { runNetworks } from '../networks/scenario.js';
@@ -49,6 +50,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   data: runData,
   takeovers: runTakeovers,
   copies: runCopies,
+  members: runMembers,
   bugs: runBugs,
   crowds: (options) => runCrowd({ ...SMALL_CROWD, ...options }),
   volumes: ({ seed, tailLines }) => runVolumeScenario(seed, tailLines),

@@ -19,6 +19,7 @@ import { byLastChange, isUnschedulable } from '../../../src/manager/orchestrator
 import type { StoreWatcher } from '../../../src/sim/observer.js';
 import { WAITS_LABEL } from '../../../src/specs/labels.js';
 import { memberOf } from '../../../src/specs/members.js';
+import { isStopped } from '../../../src/specs/stops.js';
 import { by, type ReadTransaction, type StoreEvent } from '../../../src/store/index.js';
 import { DATA_PATH } from '../careless/project.js';
 import { TaskIndex } from '../harness/task-index.js';
@@ -39,6 +40,8 @@ export class RolloutRules implements StoreWatcher {
   readonly #isMoving = new Map<string, boolean>();
   /** Volumes that have the files of a database, wherever they are mounted now. */
   readonly #databases = new Set<string>();
+  /** The volumes that the user is assigning to another node. That stops their tasks too. */
+  readonly assignedByHand = new Set<string>();
   /** Statistics that show whether the rules were tested. */
   readonly seen = { taken: 0, relieved: 0, jobTasks: 0 };
 
@@ -104,7 +107,11 @@ export class RolloutRules implements StoreWatcher {
     const isTold = old.desiredState <= TaskState.RUNNING && task.desiredState === TaskState.SHUTDOWN;
     if (service === undefined || !isTold || taskState(task) !== TaskState.RUNNING) return;
     if (!isUpdating(service) || !isOutdated(service, task) || !this.#isGood(task.nodeId)) return;
-    if (localVolumesOf(task).some((volume) => this.#isMoving.get(volume) === true)) return;
+    // The user has stopped it, and not the update.
+    if (isStopped(service)) return;
+    const isLeaving = (volume: string): boolean =>
+      this.#isMoving.get(volume) === true || this.assignedByHand.has(volume);
+    if (localVolumesOf(task).some(isLeaving)) return;
     const slot = slotOf(task);
     const others = this.#tasks
       .ofService(service.id)

@@ -18,7 +18,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
-import { memberOf } from '../../../specs/members.js';
+import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { lossesOfFellows } from '../model/fellow-volumes.js';
 import {
@@ -40,7 +40,7 @@ import {
   withOtherFiles,
   type KnownCopy,
 } from '../model/index.js';
-import { otherMembersOn } from '../model/member-nodes.js';
+import { membersTiedTo, otherMembersOn } from '../model/member-nodes.js';
 import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -108,10 +108,20 @@ function responseWith(notices: Notice[], losses: DataLoss[]): AssignDataResponse
 /** A member may always run where its volumes are, so nothing else keeps it off the node of another member. */
 function sharedNodeWarnings(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
   const node = nodeName(tx, nodeId);
-  return otherMembersOn(tx, nodeId, withCompanions(tx, volumes)).map(
-    ({ name, service }) =>
-      `${node} has ${name}, another member of ${memberOf(service)}: the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`,
+  const all = withCompanions(tx, volumes);
+  const harm = `the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`;
+  const present = otherMembersOn(tx, nodeId, all).map(
+    ({ name, service }) => `${node} has ${name}, another member of ${memberOf(service)}: ${harm}`,
   );
+  const coming = membersTiedTo(tx, all).filter((member) => member.nodeId !== nodeId);
+  const together = [...Map.groupBy(coming, ({ service }) => memberKeyOf(service)).values()].flatMap(
+    ([first, ...others]) =>
+      others.map(
+        ({ name, service }) =>
+          `${node} would get ${first?.name} and ${name}, which are members of ${memberOf(service)}: ${harm}`,
+      ),
+  );
+  return [...present, ...together];
 }
 
 /** The record of a spread service's volume must give way when each node needs its own copy. */

@@ -12,6 +12,8 @@ import {
 import { argv, counted, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { withoutPins } from '../../../specs/data-pin.js';
 import { DRAIN_LABEL } from '../../../specs/labels.js';
+import { memberWords, objectsIn } from '../../../specs/member-health.js';
+import { awaitedByMove } from '../../../specs/member-waits.js';
 import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
@@ -75,8 +77,12 @@ export function departureRemedy(tx: ReadTransaction, node: Node, members: readon
   const name = nodeArgument(node, tx.find('node', by.all()));
   const isActive =
     node.spec?.availability === NodeSpec_Availability.ACTIVE && !node.spec.annotations?.labels[DRAIN_LABEL];
+  const activation = !isActive && remedy('to run there again:', argv`swarmctl node activate ${name}`);
+  const [missing] = members.flatMap(({ service }) => awaitedByMove(service, node.id, objectsIn(tx)) ?? []);
+  if (missing !== undefined)
+    return remedy(activation, `its volumes can move once the group no longer lacks ${memberWords(missing)}`);
   return remedy(
-    !isActive && remedy('to run there again:', argv`swarmctl node activate ${name}`),
+    activation,
     additionRemedy(tx, members, `to replace ${name}, first `),
     `to move the volumes off ${name} for good:`,
     argv`swarmctl node drain ${name} --move-data`,

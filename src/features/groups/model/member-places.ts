@@ -42,15 +42,19 @@ export class MemberPlaces {
       // A member may always run where its data are: one that cannot start protects nothing.
       if (this.#isTied(own, [slot], nodeId)) return undefined;
       const others = [...fellowMembers(own, [...this.#byName.values()]), ...(memberCount(own) > 1 ? [own] : [])];
-      const fellow = others.find((other) => this.#runsOn(other, nodeId) || this.#isTied(other, slotsOf(other), nodeId));
+      const fellow = others.find(
+        (other) =>
+          this.#runsOn(other, nodeId, other === own ? slot : undefined) || this.#isTied(other, slotsOf(other), nodeId),
+      );
       return fellow && nameOf(fellow);
     };
     return { group: memberOf(own) ?? '', on };
   }
 
-  #runsOn(service: Service, nodeId: string): boolean {
+  /** @param ownSlot during an update it has two tasks, which are one member. */
+  #runsOn(service: Service, nodeId: string, ownSlot: bigint | undefined): boolean {
     return [...this.cluster.tasksOn(nodeId)].some(
-      (task) => isRunnable(task) && serviceNameOf(task) === nameOf(service),
+      (task) => isRunnable(task) && serviceNameOf(task) === nameOf(service) && task.slot !== ownSlot,
     );
   }
 

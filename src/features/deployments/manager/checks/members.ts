@@ -1,6 +1,7 @@
-import { hasHealthCheck, type Service } from '../../../../api/index.js';
+import { hasHealthCheck, nameOf, nodeName, type Service } from '../../../../api/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
 import { fellowMembers, isScaledToZero, memberCount, memberOf } from '../../../../specs/members.js';
+import { dataRecord, isPerSlot, volumeInSlot, volumePatterns } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
 /**
@@ -23,7 +24,7 @@ export function weakGroups(change: Change): readonly Problem[] {
     ];
     return texts.filter((text) => text !== false).map((text) => ({ service: name, text }));
   });
-  return [...problems, ...membersScaledToZero(change)];
+  return [...problems, ...membersScaledToZero(change), ...returningMembers(change)];
 }
 
 /** Warns that a member which is scaled to 0 still counts, unless all others are scaled to 0 too. */
@@ -36,6 +37,34 @@ function membersScaledToZero(change: Change): readonly Problem[] {
       `${name} stays a member of ${memberOf(next)} at 0 replicas, so updates and drains of the others wait for it: ` +
       `to shrink the group, remove the service or its label ${MEMBER_OF_LABEL}`;
     return { service: name, text };
+  });
+}
+
+/** A replica that scaling has removed holds no node. If it is added again, it returns to its volumes all the same. */
+function returningMembers({ tx, after, ...change }: Change): readonly Problem[] {
+  return writtenServices({ ...change, after }).flatMap(({ name, old, next }) => {
+    if (memberOf(next) === undefined || old === undefined || memberCount(next) <= memberCount(old)) return [];
+    const homes = [next, ...fellowMembers(next, after)].flatMap((service) => homesOf(tx, service));
+    return [...Map.groupBy(homes, ({ nodeId }) => nodeId)].flatMap(([nodeId, members]) => {
+      const node = tx.get('node', nodeId);
+      if (node === undefined || members.length < 2) return [];
+      const names = members.map(({ member }) => member).join(' and ');
+      const text =
+        `${names} have their volumes on ${nodeName(node)}, and are members of ` +
+        `${memberOf(next)}, so the loss of that node would stop them together: give each a node of its own with swarmctl data move`;
+      return { service: name, text };
+    });
+  });
+}
+
+/** The nodes that have the volumes of a service's members. */
+function homesOf(tx: Change['tx'], service: Service): readonly { readonly member: string; readonly nodeId: string }[] {
+  const count = memberCount(service);
+  const patterns = volumePatterns(service).filter((pattern) => count === 1 || isPerSlot(pattern));
+  return Array.from({ length: count }, (_, at) => BigInt(at + 1)).flatMap((slot) => {
+    const [record] = patterns.flatMap((pattern) => dataRecord(tx, volumeInSlot(pattern, slot)) ?? []);
+    const member = count > 1 ? `${nameOf(service)}.${slot}` : nameOf(service);
+    return record === undefined ? [] : { member, nodeId: record.nodeId };
   });
 }
 

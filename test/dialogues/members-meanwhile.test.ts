@@ -1,0 +1,64 @@
+import { describe, expect, it } from 'vitest';
+
+import { DEPLOY, memberDialogues, members, replicas } from './members.test-helper.js';
+
+const { run, answer, world, running, images, nodes, nodeOf } = memberDialogues();
+
+describe('while a bad update waits', () => {
+  it('a restart leaves a failing member in its own version', async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+    const [task] = running();
+    await run('image db:1 start=5s unhealthy');
+    const { executor } = world().host(task!.nodeId);
+    executor.crash(task!.id, 1);
+    await run('advance 1m', `service restart ${task!.serviceAnnotations?.name} --detach`, 'advance 10s');
+    await run('image db:1 start=5s');
+    for (const id of executor.running()) executor.crash(id, 1);
+    await run('advance 30s');
+    expect(images()).toEqual(['db:1', 'db:1']);
+  });
+
+  it('scaling away the replica that has failed gives the others no turn, and the correction is taken', async () => {
+    const two = (image: string): string => replicas(image).replace('replicas=3', 'replicas=2');
+    await run(two('db:1'), DEPLOY, replicas('bad'), 'deploy --detach', 'advance 1m');
+    await run('service scale shop_db=2 --detach', 'advance 1m');
+    expect(images()).toEqual(['db:1', 'db:1']);
+    await run(replicas('db:2'), `${DEPLOY} --take-over`);
+    expect(images()).toEqual(['db:2', 'db:2', 'db:2']);
+  });
+
+  it('a drain moves the volume of a replica that waits with two tasks', async () => {
+    await run(replicas('db:1'), DEPLOY, replicas('bad'), 'deploy --detach', 'advance 3s');
+    const [node] = nodes();
+    await run(`node drain ${node}`, 'nodes w4', 'advance 1s');
+    expect(await run(`node drain ${node} --move-data --plan`)).toMatch(/ w4 +shop_db/);
+  });
+});
+
+it('warns of an assignment that brings two members to a free node', async () => {
+  await run(...members('db:1'), DEPLOY, 'nodes w4');
+  expect(await answer('data assign v1 v2 --node w4 --yes')).toContain(
+    'warning: w4 would get shop_db1 and shop_db2, which are members of db',
+  );
+});
+
+it('warns of a replica that returns to a node which another member has got meanwhile', async () => {
+  await run(replicas('db:1'), DEPLOY);
+  const before = nodes();
+  await run('service scale shop_db=2', 'advance 10s');
+  const free = before.find((node) => !nodes().includes(node));
+  await run(`data move v1 --to ${free}`);
+  expect(await run('service scale shop_db=3 --detach')).toContain(
+    `shop_db.1 and shop_db.3 have their volumes on ${free}, and are members of db`,
+  );
+});
+
+it('offers no move off a drained node while the group would refuse it', async () => {
+  await run(...members('db:1'), DEPLOY, 'nodes w4', 'stack stop shop shop_db1');
+  const drain = `node drain ${nodeOf('db2')} --wait --timeout 2s`;
+  const waiting = await answer(drain);
+  expect(waiting).toMatch(/its volumes can move once the group no longer lacks member shop_db1, which is stopped/);
+  expect(waiting).not.toContain('--move-data');
+  await run(`node activate ${nodeOf('db2')}`, 'stack start shop');
+  expect(await answer(drain)).toContain('--move-data');
+});
