@@ -43,9 +43,10 @@ export interface MemberUpdate<Member> {
  * - `none`: nothing, because it has another version.
  * - `pending`: nothing yet, because its own update has still to replace it.
  * - `unproven`: it has the version, and is not healthy in it.
+ * - `unknown`: it has the version, and may have failed in it before it was stopped.
  * - `failed`: its update to the version was rolled back or paused.
  */
-export type Trial = 'none' | 'pending' | 'unproven' | 'failed' | 'passed';
+export type Trial = 'none' | 'pending' | 'unproven' | 'unknown' | 'failed' | 'passed';
 
 export type Objection<Member> =
   /** `member` would come to a node that `other` has, or gets too. */
@@ -119,7 +120,7 @@ function awaitedByUpdate<Member extends MemberState>(
   update: MemberUpdate<Member>,
   keepsMajority: boolean,
 ): Member | undefined {
-  const doubtful = others.find((other) => ['unproven', 'failed'].includes(update.trialOn(other)));
+  const doubtful = others.find((other) => ['unproven', 'unknown', 'failed'].includes(update.trialOn(other)));
   // Its own version has stopped working too, so only a failure of the new one speaks against trying that.
   if (!isRunning(member) && member.isFailing === true) return doubtful;
   const coming = others.find((other) => other.kind === 'starting' || other.kind === 'unknown' || update.isFresh(other));

@@ -92,9 +92,10 @@ export function awaitedByMove(service: Service, nodeId: string, swarm: SwarmObje
 /** What another member tells about the version that the service's update brings to the task. */
 function trialOn(other: Member, service: Service, task: Task, nowMs: number): Trial {
   const { replica, service: otherService } = other;
-  if (replica === undefined) return 'none';
   const update = { before: task.spec, after: service.spec?.task };
   const current = otherService.spec?.task;
+  if (other.kind === 'stopped' && sharesChange(update, { before: task.spec, after: current })) return 'unknown';
+  if (replica === undefined) return 'none';
   const isCurrent = ({ spec }: Task): boolean => sameProgram(current, spec);
   if (!replica.live.every(isCurrent)) return 'pending';
   if (otherService.id === service.id && isPaused(service)) return 'failed';

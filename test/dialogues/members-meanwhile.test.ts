@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
+import { serviceNameOf } from '../../src/api/index.js';
 import { DEPLOY, memberDialogues, members, replicas } from './members.test-helper.js';
 
 const { run, answer, world, running, images, nodes, nodeOf } = memberDialogues();
@@ -11,10 +12,23 @@ describe('while a bad update waits', () => {
     await run('image db:1 start=5s unhealthy');
     const { executor } = world().host(task!.nodeId);
     executor.crash(task!.id, 1);
-    await run('advance 1m', `service restart ${task!.serviceAnnotations?.name} --detach`, 'advance 10s');
+    await run('advance 1m', `service restart ${serviceNameOf(task!)} --detach`, 'advance 10s');
     await run('image db:1 start=5s');
     for (const id of executor.running()) executor.crash(id, 1);
     await run('advance 30s');
+    expect(images()).toEqual(['db:1', 'db:1']);
+  });
+
+  it('a member that crashes again and again keeps its version, although the failed one is stopped', async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+    const healthy = running().map(serviceNameOf);
+    const failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name));
+    await run(`stack stop shop ${failed}`);
+    const { executor } = world().host(running()[0]!.nodeId);
+    for (let count = 0; count < 3; count++) {
+      for (const id of executor.running()) executor.crash(id, 1);
+      await run('advance 15s');
+    }
     expect(images()).toEqual(['db:1', 'db:1']);
   });
 

@@ -107,7 +107,7 @@ export class MemberRules {
     if (group === undefined || isOwnDeed || !healthy.includes(run)) return;
     this.seen.stops++;
     const assignment = this.#outputs.get(run.member)?.findLast(({ isOver }) => !isOver);
-    if (assignment !== undefined && hasWarning(assignment, ['assignment', 'stop', run.member])) return;
+    if (assignment && group.members.some((one) => hasWarning(assignment, ['assignment', 'stop', one]))) return;
     // Two members cannot take turns in any other way, and the user is warned of such a group.
     const size = group.size();
     if (size <= 2 || healthy.length !== Math.floor(size / 2) + 1) return;
