@@ -246,6 +246,9 @@ describe('mistakes', () => {
     expect(nodes()).toEqual(['w1', 'w1', 'w1']);
     expect(await findings()).toMatch(/members-share-node: .* share w1: .*data move/);
     expect(await fail('node drain w1 --wait')).toContain('stay with their data');
+    await answer('service scale shop_db3=0');
+    await run('advance 1m');
+    expect(await findings()).toMatch(/share w1: .*none can move while the group lacks member shop_db3/);
   });
 
   it('waits a moment for members without a health check, and warns of them', async () => {

@@ -24,6 +24,10 @@ export async function followRefusal(user: CopiesUser, { text }: Outcome): Promis
     await user.run(`data forget ${volume}`);
     return { text: removal };
   }
+  if (refusal.includes('to keep that volume, remove from')) {
+    user.edits = { ...user.edits, folder: {} };
+    return { text: 'remove from' };
+  }
   const flags = [...refusal.matchAll(/(?:\badd|, or)\s+(--large-files \w+|--[a-z-]+)/g)].map(([, flag = '']) => flag);
   const settings = refusal.includes('x-swarmkit-folders') ? [...refusal.matchAll(/\b(name|from): ([\w./-]+)/g)] : [];
   const choices: (() => Promise<Followed | undefined> | Followed)[] = [
@@ -80,7 +84,9 @@ export async function followDoctor(user: CopiesUser): Promise<void> {
 }
 
 function offersIn(user: CopiesUser, text: string, mayFail: boolean): readonly Offer[] {
-  const named = linesOf(remediesIn(text));
+  // Such a command is a later step, and is refused without the first.
+  const isLater = (line: string): boolean => text.includes(`remove the stack, and run swarmctl ${line}`);
+  const named = linesOf(remediesIn(text)).filter((line) => !isLater(line));
   const filled = linesOf(remediesIn(text.replace(PLACEHOLDER, () => nodeFor(user))));
   return [...new Set(filled)].map((line) => ({
     line,

@@ -8,7 +8,8 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { argv, commandLine, compareTexts, listOf, remedy, type Remedy } from '../../../base/index.js';
-import { membersWith, objectsIn } from '../../../specs/member-health.js';
+import { membersWith, memberWords, objectsIn } from '../../../specs/member-health.js';
+import { objectionTo } from '../../../specs/member-rule.js';
 import { memberInTheWay } from '../../../specs/member-waits.js';
 import { fellowMembers, memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -22,7 +23,8 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
   const labelled = tx.find('service', by.all()).filter((service) => memberOf(service) !== undefined);
   const oneOfEach = new Map(labelled.map((service) => [memberKeyOf(service), service]));
   return [...oneOfEach].flatMap(([key, service]): readonly Finding[] => {
-    const running = membersWith(service, objectsIn(tx)).flatMap((member) => ('task' in member ? member : []));
+    const members = membersWith(service, objectsIn(tx));
+    const running = members.flatMap((member) => ('task' in member ? member : []));
     const byNode = Map.groupBy(running, ({ task }) => task.nodeId);
     const onSameNode = [...byNode.values()].find(({ length }) => length > 1) ?? [];
     const last = onSameNode.toSorted((a, b) => statusMs(a.task) - statusMs(b.task)).at(-1);
@@ -31,6 +33,12 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
     const [record] = dataOfTask(tx, last.task);
     const [free] = freeNodes(tx, last.service);
     const target = free === undefined ? 'NODE' : nodeArgument(free, tx.find('node', by.all()));
+    // A move is refused while the group needs the member. A restart waits.
+    const objection = record && objectionTo({ stops: [last] }, members);
+    const separation =
+      record === undefined
+        ? argv`swarmctl service restart ${nameOf(last.service)}`
+        : argv`swarmctl data move ${record.volume} --to ${target}`;
     return [
       {
         id: `members:${key}`,
@@ -41,9 +49,9 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
         why: 'the loss of that node would stop them together',
         ...remedy(
           additionRemedy(tx, [last]),
-          record === undefined
-            ? argv`swarmctl service restart ${nameOf(last.service)}`
-            : argv`swarmctl data move ${record.volume} --to ${target}`,
+          objection?.kind === 'missing member'
+            ? `none can move while the group lacks ${memberWords(objection.other)}: repair that one first`
+            : separation,
         ),
         // A task may have waited long before it started.
         sinceMs: statusMs(last.task),
