@@ -122,6 +122,25 @@ describe('a node that returns after a restore', () => {
 });
 
 describe('the source of a move', () => {
+  it('is offered instead of an older backup when the target is lost', async () => {
+    const { run, swarm } = await begin();
+    await run('data move shop_pg --to w3');
+    const beforeQuestion = async () => (await swarm.begin('data restore shop_pg').end()).err.replaceAll(/\s+/g, ' ');
+    const backUpAt = (time: string) => (swarm.snapshots = swarm.snapshots.map((snapshot) => ({ ...snapshot, time })));
+    backUpAt('2019-01-01T00:00:00Z');
+    expect(await beforeQuestion()).not.toContain('data assign');
+    await swarm.lose(swarm.spare);
+    await run('node rm w3 --force');
+    backUpAt('2021-01-01T00:00:00Z');
+    expect(await beforeQuestion()).not.toContain('data assign');
+    backUpAt('2019-01-01T00:00:00Z');
+    const said = await beforeQuestion();
+    expect(said).toContain('warning: w2 still has shop_pg as of its move');
+    await run(`${/swarmctl (data assign shop_pg --node \w+)/.exec(said)?.[1]} --yes`);
+    await swarm.cluster.step(30_000);
+    expect(swarm.found('shop_pg')).toContain('later');
+  });
+
   it('is contained in the files that a restore has set aside, until those are deleted', async () => {
     const { run, standings, swarm } = await begin();
     await run('data move shop_pg --to w3');

@@ -5,6 +5,7 @@ import {
   DataLoss_Fate,
   DataLossSchema,
   explainOlderLeader,
+  minuteText,
   msFromTimestamp,
   OldCopySchema,
   type DataLoss,
@@ -12,7 +13,7 @@ import {
   type OldCopy,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
-import { isAsideName, minuteText } from '../../../features/data/model/index.js';
+import { isAsideName } from '../../../features/data/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { ReportedFailure, type Noun } from '../program.js';

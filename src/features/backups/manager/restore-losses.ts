@@ -2,6 +2,8 @@ import {
   CopyCause,
   CopyStanding,
   DataLoss_Fate,
+  minuteText,
+  msFromTimestamp,
   RestoreMode,
   type DataCopy,
   type DataLoss,
@@ -51,6 +53,25 @@ export function lossesOfRestore(
   return [
     ...lossesOfDirectories(copies),
     ...losses.toSorted((a, b) => Number(a.remedy !== '') - Number(b.remedy !== '')),
+  ];
+}
+
+/** If a volume's current files are out of reach, the source of its last move may have more of them than its backup. */
+export function newerCopyWarnings(restored: RestoredVolume, copies: readonly DataCopy[]): readonly string[] {
+  const { volume } = placeOf(restored);
+  if (currentCopies(volume, copies).some(({ isSeen }) => isSeen)) return [];
+  const leftMs = (copy: DataCopy): number => msFromTimestamp(copy.departure?.at);
+  const [newest] = copies
+    .filter(({ name, isSeen }) => name === volume && isSeen)
+    .filter(({ departure: why }) => why?.cause === CopyCause.MOVE && !why.isDiscontinued)
+    .toSorted((a, b) => leftMs(b) - leftMs(a));
+  const backupMs = backupMsOf(restored);
+  if (newest === undefined || leftMs(newest) <= (backupMs ?? 0)) return [];
+  const { hostname } = newest;
+  const than = backupMs === undefined ? '' : ', which is newer than the backup';
+  const assign = commandLine(argv`swarmctl data assign ${volume} --node ${hostname}`);
+  return [
+    `${hostname} still has ${volume} as of its move at ${minuteText(leftMs(newest))}${than}: to continue on that copy instead, run ${assign}`,
   ];
 }
 

@@ -35,7 +35,7 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
-import { lossesOfRestore, withStateOfHome } from './restore-losses.js';
+import { lossesOfRestore, newerCopyWarnings, withStateOfHome } from './restore-losses.js';
 import {
   checkGroups,
   choosePatroniFiles,
@@ -108,6 +108,7 @@ export class RestorePlanner {
     this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
+      this.#plan.notices.push(...changing.flatMap((one) => newerCopyWarnings(one, copies)).map(warningNotice));
     }
     const restore = create(RestoreSchema, {
       id: this.#plan.id,

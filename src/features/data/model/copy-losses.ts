@@ -6,6 +6,7 @@ import {
   DataCopy_Kind,
   DataLoss_Fate,
   DataLossSchema,
+  minuteText,
   msFromTimestamp,
   type DataCopy,
   type DataLoss,
@@ -38,11 +39,6 @@ export function contentOfCause({ cause, backupAt, mayBeUnchanged }: Departure): 
   if (cause === CopyCause.UNDO) return CONTENTS[cause] + doubt;
   // A newer leader may have stored a cause that this release does not know.
   return cause in CONTENTS ? CONTENTS[cause] : CONTENTS[CopyCause.UNKNOWN];
-}
-
-/** Such as `2027-01-04 12:59 UTC`. */
-export function minuteText(ms: number): string {
-  return `${new Date(ms).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
 }
 
 /**
