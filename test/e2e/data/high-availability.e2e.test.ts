@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 
 import { RECOVERY, type Customer } from '../../support/high-availability/customer.js';
-import { commandsOf, MOVING_BASE, Shop } from '../../support/high-availability/shop.js';
+import { commandsOf, MOVING_BASE, PREVIEW, PREVIEW_HOST, Shop } from '../../support/high-availability/shop.js';
 import { useSteps } from '../../support/lab/journey.js';
 import { eventually } from '../../support/networks/probes.js';
 import { requires } from '../../support/runner/requirements.js';
@@ -11,6 +11,7 @@ import { useServers } from '../../support/installation/servers.js';
 import type { SystemdMachine } from '../../support/installation/systemd-machine.js';
 
 const STEP_TIMEOUT_MS = 1_200_000;
+const ROLLBACK = 'swarmctl stack rollback';
 const UPLOAD = '/cgi-bin/uploads/logo.txt';
 
 /** Far above the 1 MiB by which Patroni's default lets a standby lag, even if its last report is two seconds old. */
@@ -35,6 +36,10 @@ const OLD_DATABASE = `services:
 volumes:
   pg:
 `;
+
+const SERVICES = ['db1', 'db2', 'db3', 'etcd1', 'etcd2', 'etcd3', 'migrate', 'web'];
+const ON_NODE2 = { deploy: { placement: { constraints: ['node.hostname == node2'] } } };
+const PREVIEW_FILE = JSON.stringify({ services: Object.fromEntries(SERVICES.map((name) => [name, ON_NODE2])) });
 
 requires({
   root: true,
@@ -234,6 +239,38 @@ requires({
     expect((await containers()).filter((id) => earlier.includes(id))).toEqual([]);
   });
 
+  step(
+    'keeps a bad version on one member although a standby crashes, and rolls it back as the doctor says',
+    async () => {
+      await shop.isWhole();
+      await whileOrdering('crash of a standby during a bad update', async (customer) => {
+        // The image lacks this library, so PostgreSQL cannot start.
+        await shop.run(`sed -i.old 's/parameters: {/& shared_preload_libraries: pgaudit,/' patroni/patroni.yml
+        swarmctl stack deploy --yes --detach shop
+        mv patroni/patroni.yml.old patroni/patroni.yml`);
+        await shop.offered(ROLLBACK);
+        const bad = await shop.configuredWith('pgaudit');
+        expect(bad).toHaveLength(1);
+
+        const primary = await shop.primary();
+        const container = await shop.healthyDatabase(primary);
+        const [standby = primary] = shop.without(primary).filter(({ address }) => !bad.includes(address));
+        customer.noteFault();
+        await shop.crashDatabase(standby);
+        expect(await shop.configuredWith('pgaudit')).toEqual(bad);
+        await shop.healthyDatabase(standby);
+        await customer.isServedBy(shop.nodes);
+        await expectVerdict(primary, 'warns');
+
+        const rollback = await shop.offered(ROLLBACK);
+        expect(await shop.configuredWith('pgaudit')).toEqual(bad);
+        expect(await shop.healthyDatabase(primary)).toBe(container);
+        await shop.run(`${rollback} --yes`);
+      });
+      expect(await shop.configuredWith('pgaudit')).toEqual([]);
+    },
+  );
+
   step("keeps taking orders during a drain of the primary's node, and an upgrade of every swarmd", async () => {
     const [drain = '', activate = '', upgrade = ''] = commandsOf('Maintain a server');
     const drained = shop.node(2);
@@ -253,6 +290,45 @@ requires({
     await whileOrdering('upgrade of every swarmd', () => shop.follow([upgrade]));
     expect(await builds()).not.toContain(earlier);
     expect(await shop.memberContainers()).toEqual(members);
+  });
+
+  step('restarts a standby that crashes while the drain of its node waits', async () => {
+    const [primary, waiting] = [shop.node(1), shop.node(3)];
+    await shop.movePrimaryTo(primary);
+    await whileOrdering('crash of a standby during a waiting drain', async (customer) => {
+      await shop.run('swarmctl node drain node2 --wait');
+      const said = await shop.run('! swarmctl node drain node3 --wait --timeout 20s 2>&1');
+      expect(said).toMatch(/shop_db\d waits for member shop_db\d/);
+
+      customer.noteFault();
+      await shop.crashDatabase(waiting);
+      await shop.healthyDatabase(waiting);
+      await customer.isServedBy([primary]);
+
+      await shop.run('swarmctl node activate node2');
+      await eventually(async () => expect(await shop.memberContainers([waiting])).toEqual(['']), RECOVERY);
+      await customer.isServedBy(shop.without(waiting));
+      await shop.run('swarmctl node activate node3');
+    });
+  });
+
+  step('runs a preview on one node, which takes an order and holds up no drain', async () => {
+    const [drain = '', activate = ''] = commandsOf('Maintain a server');
+    const home = shop.node(2);
+    const running = () => home.ok(`docker ps --quiet --filter 'name=^${PREVIEW}_(db|etcd)' | wc -l`);
+    await shop.isWhole();
+    await shop.run(`echo '${PREVIEW_FILE}' >../preview.yaml
+      swarmctl stack deploy --yes ${PREVIEW} --preview 1d --file compose.yaml --file ../preview.yaml`);
+    expect(await running()).toBe('6');
+    expect(await shop.curl(shop.node(1), '/', '--data sample', PREVIEW_HOST)).toMatch(/^shop \d\nsample$/);
+    expect((await shop.curl(shop.node(1))).split('\n')).not.toContain('sample');
+
+    await whileOrdering('drain of a node with a preview', async () => {
+      await shop.follow([drain]);
+      await eventually(async () => expect(await running()).toBe('0'), RECOVERY);
+      await shop.run(`swarmctl stack rm ${PREVIEW}`);
+      await shop.follow([activate]);
+    });
   });
 
   step('gets a new server for a lost one, with four commands', async () => {

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 
 import type { Finding } from '../../../src/api/index.js';
+import { commandLine } from '../../../src/base/index.js';
 import { DEFAULT_SETTINGS } from '../../../src/features/proxy/model/index.js';
 import { DockerCli } from '../engines/docker-cli.js';
 import { ROOT } from '../installation/package.js';
@@ -16,6 +17,7 @@ import type { SystemdMachine } from '../installation/systemd-machine.js';
 import { Customer, RECOVERY } from './customer.js';
 
 export const PREVIEW = 'shop-pr-1';
+export const PREVIEW_HOST = `${PREVIEW}.shop.test`;
 
 const PROJECT = '/root/shop-ha';
 const CERTIFICATE = '/root/shop.pem';
@@ -25,8 +27,7 @@ const STORAGE_USER = 'shop';
 const STORAGE_SECRET = 'the-secret-key';
 
 const LIST_DATABASE = "docker ps --quiet --filter 'name=^shop_db[123][.]'";
-/** Succeeds in the primary's container. */
-export const IS_PRIMARY = 'curl --fail --silent http://127.0.0.1:8008/primary';
+const IS_PRIMARY = 'curl --fail --silent http://127.0.0.1:8008/primary';
 
 const VARIABLES = `DB_PASSWORD='change$me'
 SHOP_DOMAIN=shop.test
@@ -99,7 +100,7 @@ export class Shop {
     await laptop.ok(`mkdir -p ~/.docker && ln -s ${NEWEST_PLUGINS} ~/.docker/cli-plugins
       cp -R ${ROOT}examples/shop-ha ${PROJECT}
       openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 90 -subj /CN=shop.test \\
-        -addext subjectAltName=DNS:shop.test,DNS:${PREVIEW}.shop.test -keyout /root/shop.key -out ${CERTIFICATE}
+        -addext subjectAltName=DNS:shop.test,DNS:${PREVIEW_HOST} -keyout /root/shop.key -out ${CERTIFICATE}
       echo cacert = ${CERTIFICATE} >>/root/.curlrc
       echo ${this.node(1).address} shop.test >>/etc/hosts
       mkdir -p /var/lib/docker/s3/uploads
@@ -145,8 +146,8 @@ export class Shop {
   }
 
   /** Requests a path of the site through this server. */
-  curl({ address }: SystemdMachine, path = '/', flags = ''): Promise<string> {
-    return this.run(`curl --silent --show-error --fail --connect-to ::${address}: ${flags} https://shop.test${path}`);
+  curl({ address }: SystemdMachine, path = '/', flags = '', host = 'shop.test'): Promise<string> {
+    return this.run(`curl --silent --show-error --fail --connect-to ::${address}: ${flags} https://${host}${path}`);
   }
 
   startCustomer(nodes = this.nodes): Customer {
@@ -158,6 +159,18 @@ export class Shop {
     const { stdout } = await node.run('swarmctl cluster doctor --json');
     const { findings } = JSON.parse(stdout) as { readonly findings: readonly Finding[] };
     return findings.filter(({ severity }) => severity !== 'note');
+  }
+
+  /** Waits until the doctor offers a command that begins like this, and returns it. */
+  offered(beginning: string): Promise<string> {
+    const find = async (): Promise<string> => {
+      const problems = await this.problems(this.node(1));
+      const commands = problems.flatMap(({ steps }) => steps.map(({ command = [] }) => commandLine(command)));
+      const command = commands.find((line) => line.startsWith(beginning));
+      if (command === undefined) throw new Error(problems.map(({ what, action }) => `${what}: ${action}`).join('\n'));
+      return command;
+    };
+    return waitFor(`the doctor to offer ${beginning}`, find, RECOVERY);
   }
 
   async leader(): Promise<SystemdMachine> {
@@ -178,12 +191,20 @@ export class Shop {
     return node.ok(`docker exec -i $(${LIST_DATABASE}) sh -e`, script);
   }
 
-  /** The servers whose container of Patroni passes this check. */
-  async nodesWhere(check: string): Promise<readonly SystemdMachine[]> {
-    const answers = await Promise.all(
-      this.nodes.map((node) => this.inDatabase(node, `if ${check} >/dev/null; then echo yes; fi`)),
-    );
-    return this.nodes.filter((_, at) => answers[at] === 'yes');
+  /** The addresses of the servers whose container of Patroni has this text in its settings. */
+  async configuredWith(text: string): Promise<readonly string[]> {
+    const read = (node: SystemdMachine): Promise<string> =>
+      waitFor(`a database on ${node.address}`, () => this.inDatabase(node, 'cat /etc/patroni.yml'), RECOVERY);
+    const settings = await Promise.all(this.nodes.map(read));
+    return this.nodes.filter((_, at) => settings[at]?.includes(text)).map(({ address }) => address);
+  }
+
+  async primary(): Promise<SystemdMachine> {
+    for (const node of this.nodes) {
+      const answer = await this.inDatabase(node, IS_PRIMARY).catch(() => undefined);
+      if (answer !== undefined) return node;
+    }
+    throw new Error('the database has no primary');
   }
 
   /** The id of this server's container of Patroni, once that is healthy. */
