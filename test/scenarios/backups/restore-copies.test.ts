@@ -183,6 +183,15 @@ describe('a copy on which no task has run', () => {
   });
 });
 
+it('assigns a volume that is gone to another node, although its backup job waits for it', async () => {
+  const { swarm, run } = await begin();
+  await run('service scale shop_db=0 --yes');
+  await swarm.cluster.step(10_000);
+  swarm.home.executor.localVolumes.volumes.delete('shop_pg');
+  expect((await swarm.run('data backup shop_pg --timeout 10s')).err).toContain('was removed from w2');
+  expect((await run('data assign shop_pg --node w3 --yes')).said).toContain('shop_pg is on w3');
+});
+
 it('offers no undo of a restore whose volume was gone', async () => {
   const { swarm, run } = await begin();
   await run('service scale shop_db=0 --yes');

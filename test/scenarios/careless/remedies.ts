@@ -10,8 +10,8 @@ export type Remedy =
   /** Edit the file, and repeat the refused deployment. */
   | { readonly kind: 'edit'; readonly edits: Edits };
 
-/** A flag, a placeholder, or a name of the user's: each of those has a digit. */
-const ARGUMENT = /^(--?[a-z][\w-]*|[A-Z]+|\S*[\d=]\S*)$/;
+/** A flag, a placeholder, or a name of the user's: each of those has a digit. So has the `(1s)` after a step. */
+const ARGUMENT = /^(--?[a-z][\w-]*|[A-Z]+|(?!\()\S*[\d=]\S*)$/;
 
 const PLACEHOLDER = /^[A-Z]+$/;
 

@@ -215,6 +215,20 @@ describe('a spread service with one name for its volumes', () => {
     expect(places()).toEqual(['w2']);
   });
 
+  it('names the lost first copy, and an outdated one that a replica uses, before an assignment leaves them', async () => {
+    const { swarm, deploy, run, places, create } = await start();
+    create('m1', 'shop_kv');
+    await deploy(spread(1));
+    await run('data move shop_kv --to w2');
+    await deploy(spread(2));
+    swarm.cluster.crash(swarm.machine('w2'), 'machine');
+    await swarm.cluster.step(60_000);
+    expect(places().sort()).toEqual(['m1', 'w3']);
+    const assignment = swarm.begin('data assign shop_kv --node w3 --yes');
+    await assignment.end();
+    expect(assignment.losses?.map(({ hostname }) => hostname)).toEqual(['m1', 'w2']);
+  });
+
   it('leaves nothing when the stack is removed with its volumes', async () => {
     const { swarm, deploy, run } = await start();
     await deploy(spread(1));

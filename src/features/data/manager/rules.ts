@@ -5,6 +5,7 @@ import {
   serviceNameOf,
   taskIdIn,
   TaskState,
+  taskState,
   type DataRecord,
   type MoveDataRequest,
   type Service,
@@ -17,7 +18,9 @@ import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
+  checkOf,
   DATA_LABEL,
+  dataOfTask,
   dataRecord,
   dataRecords,
   homeName,
@@ -114,7 +117,8 @@ export function checkAssignment(tx: ReadTransaction, request: VolumeRequest): vo
     const command = commandLine(argv`swarmctl data assign ${[...request.volumes, ...unnamed]} --node ${to}`);
     throw refusal(`tasks mount ${unnamed.join(' and ')} too, so name them all: ${command}`);
   }
-  for (const task of tasksTiedTo(tx, request.volumes)) if (task.nodeId !== request.nodeId) checkNoJob(task);
+  for (const task of tasksTiedTo(tx, request.volumes))
+    if (task.nodeId !== request.nodeId && !waitsForVolume(tx, task)) checkNoJob(task);
 }
 
 /**
@@ -354,6 +358,11 @@ export function jobUsing(tx: ReadTransaction, volumes: readonly string[]): strin
 
 function isRunningJob(task: Task): boolean {
   return task.jobIteration !== undefined && isOnNode(task) && task.desiredState === TaskState.COMPLETE;
+}
+
+/** No task starts on a volume that is missing, recreated or outdated, so waiting for its end would be in vain. */
+function waitsForVolume(tx: ReadTransaction, task: Task): boolean {
+  return taskState(task) < TaskState.RUNNING && dataOfTask(tx, task).some((record) => checkOf(record)?.trouble);
 }
 
 function checkNoJob(task: Task): void {

@@ -17,6 +17,7 @@ import { departure, formerCopiesOf, isAt } from './former-copies.js';
 import { COPY_LABEL, OLD_COPY_LABEL } from './labels.js';
 import { asideTimeMs, isAsideName, RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 import { isSetAside, type CopySights, type VolumeInstance } from './seen-volumes.js';
+import { homeOfSpread, spreadRecord } from './spread-records.js';
 
 export interface FoundCopy {
   readonly kind: DataCopy_Kind;
@@ -42,8 +43,10 @@ export function findCopies(
   const seen = instances.flatMap((instance): readonly FoundCopy[] => {
     const { name, nodeId, movedTo, labels } = instance;
     const folder = folderBeside(instance);
+    // Only a record keeps tasks from starting on an outdated copy. Without one, they have written to it.
+    const isOutdated = record !== undefined && movedTo !== '';
     if (name === volume && currentNodeIds.has(nodeId))
-      return [{ ...currentCopy(volume, nodeId), isOutdated: movedTo !== '', instance }, ...folder];
+      return [{ ...currentCopy(volume, nodeId), isOutdated, instance }, ...folder];
     if (isSetAside(instance)) return [asideCopy(tx, instance, record)];
     const isBeingFilled = record !== undefined && moveTarget(record) === nodeId;
     if (name !== volume || isBeingFilled || COPY_LABEL in labels) return [];
@@ -51,8 +54,11 @@ export function findCopies(
   });
   // Nodes do not list an anonymous volume until it has a stamp.
   const mayHaveCurrent = (nodeId: string): boolean => !answeredNodeIds.has(nodeId) || isAnonymousName(volume);
+  // A single replica returns to the first copy of a spread service, even if the others have left its lost node.
+  const firstId = record === undefined ? homeOfSpread(spreadRecord(tx, volume), (id) => tx.get('node', id)) : undefined;
+  const expectedNodeIds = firstId === undefined ? [...currentNodeIds] : [...currentNodeIds, firstId];
   const expected = [
-    ...[...currentNodeIds].filter(mayHaveCurrent).map((nodeId) => currentCopy(volume, nodeId)),
+    ...expectedNodeIds.filter(mayHaveCurrent).map((nodeId) => currentCopy(volume, nodeId)),
     ...(record === undefined ? [] : rememberedCopies(record)).filter(
       ({ nodeId }) => !answeredNodeIds.has(nodeId) && tx.get('node', nodeId) !== undefined,
     ),
