@@ -25,6 +25,7 @@ import {
   localVolumesOf,
   mountsVolume,
   relabelingName,
+  replacementRefusal,
   servicesOf,
   volumeUsers,
   withUses,
@@ -69,6 +70,11 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
     ...locationRefusals(tx, data, location, answers),
     ...existing.flatMap((stackVolume) => volumeRefusal(tx, stackVolume, location) ?? []),
     ...deliveries.flatMap((delivery) => nameRefusal(tx, delivery) ?? []),
+    ...deliveries.flatMap(({ to, isInPlace }) => {
+      if (to.case !== 'directory' || isInPlace) return [];
+      const place = { nodeId: location.nodeId, directory: to.value };
+      return replacementRefusal(tx, place, [stack], [...answers.byName.values()].flat()) ?? [];
+    }),
   ];
   const moves = refusals.length === 0 ? movesOf(tx, { ...data, volumes: existing }, location, deps) : [];
   const placeholders = placeholdersOf({ ...data, volumes: existing });

@@ -345,7 +345,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       ...messages,
       ...variables.notes,
       ...notes,
-      ...[...losses, ...unshared].map((text) => `warning: ${text}`),
+      ...[...translated.warnings, ...losses, ...unshared].map((text) => `warning: ${text}`),
     ],
   };
 }

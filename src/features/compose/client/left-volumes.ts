@@ -22,10 +22,15 @@ export async function checkNewDirectories(
   );
   // Most projects mount some path of a node, such as the engine's socket. The nodes are asked only if there is a reason.
   if (mounted.length === 0 || (moved.length === 0 && mounted.every(({ path }) => path === undefined))) return;
-  const realPath = (path: string): string => (deployTarget.isRemote !== true && docker.realPath?.(path)) || path;
+  const realPath = realPathsOn(docker, deployTarget);
   const directories = [...new Set(mounted.flatMap(({ directory }) => [directory, realPath(directory)]))];
   const listed = await listCopies(connection, { directories, volumes: moved.map(({ volume }) => volume) });
   checkDirectories(mounted, { deployTarget, copies: listed?.copies ?? [], realPath }, remarks);
+}
+
+/** Resolves the symbolic links in a path, if the services mount the paths of this machine. */
+export function realPathsOn(docker: ProjectDeps['docker'], { isRemote }: DeployTarget): (path: string) => string {
+  return (path) => (isRemote !== true && docker.realPath?.(path)) || path;
 }
 
 /** Describes what is lost with the volumes that the deployment leaves behind. One that holds nothing is left out. */

@@ -13,6 +13,7 @@ import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placeme
 import { withProjectFiles } from '../model/project-files.js';
 import { namedServicesOf, type Project } from '../model/project.js';
 import { Remarks, type LeftVolume, type Note } from '../model/remarks.js';
+import { checkSharedDirectories } from '../model/shared-directories.js';
 import type { StackFile } from '../model/stack-file.js';
 import { stackItems } from '../model/stack-items.js';
 import { translate } from '../model/translate.js';
@@ -23,7 +24,7 @@ import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { readDeployTarget } from './environment-checks.js';
 import { withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
-import { checkNewDirectories, lossesOf } from './left-volumes.js';
+import { checkNewDirectories, lossesOf, realPathsOn } from './left-volumes.js';
 import { findData, type NodeData } from './node-data.js';
 import { openProject, type OpenedProject } from './open-project.js';
 import { checkHeldPorts, noteEditedFiles } from './project-checks.js';
@@ -53,6 +54,7 @@ export interface Prepared extends NodeData {
   /** The missing sources of bind mounts, which the deployment creates on this machine, as Compose would. */
   readonly directories: readonly string[];
   readonly notes: readonly Note[];
+  readonly warnings: readonly string[];
   /** The volumes that the deployment leaves behind, as far as the leader cannot know, and what is lost with them. */
   readonly left: readonly LeftVolume[];
   readonly losses: readonly DataLoss[];
@@ -108,6 +110,9 @@ export async function prepare(
   if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
   const data = await findData(deps, project, deployTarget, folders, remarks);
   await checkNewDirectories(deps, { ...folders, project }, deployTarget, remarks);
+  const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
+  const realPath = realPathsOn(deps.docker, deployTarget);
+  checkSharedDirectories(specs, { ...folders, deployTarget, holders: data.holders, realPath }, remarks);
   const directories = deployTarget.isRemote === true ? [] : missingDirectories(deps, project, deployTarget, remarks);
   directories.push(...folders.bound.flatMap(({ directory, isHere }) => (isHere ? directory : [])));
   for (const found of opened.candidates) {
@@ -122,7 +127,7 @@ export async function prepare(
   const left = [...(reusable?.left ?? []), ...remarks.left];
   const losses = await lossesOf(deps, left, deployTarget);
   const translated = { opened, folders, intermediate, project, deployTarget, file, whole };
-  return { ...data, ...translated, directories, notes, left, losses };
+  return { ...data, ...translated, directories, notes, warnings: remarks.warnings, left, losses };
 }
 
 /** Reports and throws {@link ProjectRefused} if the remarks have obstacles. */

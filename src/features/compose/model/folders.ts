@@ -88,10 +88,10 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
         ? []
         : { volume, directory: from, path: writtenPath(path) };
     }),
-    placed: all.flatMap(({ place, path, source }) => {
+    placed: all.flatMap(({ place, path, source, kind }) => {
       const { from = HERE } = facts.settings.get(source) ?? {};
       const isChosen = from !== HERE || facts.deployTarget.takeoverContainers !== undefined;
-      return place === undefined ? [] : { ...place, path: writtenPath(path), isChosen };
+      return place === undefined ? [] : { ...place, path: writtenPath(path), isFile: kind === 'file', isChosen };
     }),
     bound: withVolume.flatMap(({ volume, source, place, isHere }) =>
       place !== undefined || (isHere && !facts.checkout.exists(source))

@@ -1,4 +1,4 @@
-import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
+import { COPY_LABEL, isWithin, volumeStorage } from '../../data/model/index.js';
 import {
   isGlobal,
   mapValues,
@@ -11,6 +11,8 @@ import {
   type Project,
 } from './project.js';
 import { Remarks } from './remarks.js';
+
+export { isWithin };
 
 /** The options that every tmpfs mount of a task has anyway, and that are therefore accepted. Source: Docker Engine. */
 const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev'];
@@ -51,11 +53,6 @@ export function volumeKeyFor(service: string, target: string, volumes: Named<Dec
   let key = service + target.replaceAll(/[^\w.]+/g, '-');
   while (key in volumes) key += '_';
   return key;
-}
-
-/** Whether the path is the directory or lies below it. */
-export function isWithin(path: string, directory: string): boolean {
-  return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
 }
 
 /**

@@ -16,6 +16,8 @@ export interface MountedDirectory {
   readonly nodeId: string | undefined;
   /** Set if it is a folder of the project: its path as the Compose file writes it. */
   readonly path?: string;
+  /** Whether it is a single file of the project. */
+  readonly isFile?: boolean;
   /** Whether the Compose file asks for this very directory. */
   readonly isChosen: boolean;
 }
@@ -70,7 +72,7 @@ export function checkDirectories(mounted: readonly MountedDirectory[], facts: Fa
           : `to continue with the current files, mount a volume with "name: ${volume}"`;
       const where = `${cause}, and its current files are in volume ${volume} on ${current.hostname}`;
       if (users.of(volume).length > 0) {
-        remarks.note('outdated-directory', path ?? directory, where);
+        remarks.warn(`${where}: this stack gets the outdated ones for ${path ?? directory}`);
       } else if (path !== undefined && own === old && !isChosen) {
         remarks.refuse(path, `${where}: ${remedy}; to use the outdated ones, write "from: ${directory}" instead`);
       } else {

@@ -36,7 +36,6 @@ export type NoteKind =
   | 'older-node'
   | 'one-address'
   | 'optional-dependency'
-  | 'outdated-directory'
   | 'outer-folder'
   | 'overriding-variable'
   | 'present-volume'
@@ -125,6 +124,8 @@ export class Remarks {
   readonly obstacles: string[] = [];
   readonly noted: Note[] = [];
   readonly left: LeftVolume[] = [];
+  /** Risks to data, which the plan shows before the user agrees. */
+  readonly warnings: string[] = [];
 
   refuse(key: string, text: string): void {
     this.obstacles.push(oneLine(`${key}: ${text}`));
@@ -134,11 +135,16 @@ export class Remarks {
     this.noted.push({ kind, key, text, ...more });
   }
 
+  warn(text: string): void {
+    this.warnings.push(oneLine(text));
+  }
+
   leave(volume: LeftVolume): void {
     this.left.push(volume);
   }
 
-  add({ obstacles, noted, left }: Remarks): void {
+  add({ obstacles, noted, left, warnings }: Remarks): void {
+    this.warnings.push(...warnings);
     this.left.push(...left);
     this.obstacles.push(...obstacles);
     this.noted.push(...noted);

@@ -7,6 +7,7 @@ import {
   isOnNode,
   isRunnable,
   ReplacedFilesSchema,
+  stackOf,
   type DataRecord,
   type Replacement,
   type VolumeReport,
@@ -21,10 +22,12 @@ import {
   dataRecord,
   dataResourceName,
   departure,
+  DIRECTORY_LABEL,
   isMoving,
   isNodeLost,
   lastServer,
   putDataRecord,
+  replacementRefusal,
   servicesOf,
   tasksOfVolume,
   volumeUsers,
@@ -36,6 +39,7 @@ import {
   withUses,
   type KnownCopy,
 } from '../model/index.js';
+import { askNodes } from './ask-nodes.js';
 import { assign } from './assign.js';
 import { checkHome, withCheckResult } from './checks.js';
 import type { VolumeLocks } from './volume-locks.js';
@@ -135,6 +139,7 @@ export class Replacer {
     if (state.exists && !state.isPlain) {
       throw finalRefusal(`volume ${volume} has a driver or options on ${target.nodeName}: restore a copy with --as`);
     }
+    if (DIRECTORY_LABEL in state.labels) await this.#checkDirectory(volume, nodeId, signal);
     const user = state.users.find(({ isRunning, isTask }) => isRunning && !isTask);
     if (user === undefined) return state;
     throw refusal(`container ${user.name} uses volume ${volume} on ${target.nodeName}: stop it first`);
@@ -211,6 +216,21 @@ export class Replacer {
     using _ = this.locks.lock([volume]);
     const request = create(AssignDataRequestSchema, { volumes: [volume], nodeId, restoredFrom });
     await assign(request, { ...this.deps, copies: this.copies }, signal);
+  }
+
+  /** Refuses if the volume is bound to a directory that another stack mounts, whose tasks a restore does not stop. */
+  async #checkDirectory(volume: string, nodeId: string, signal: AbortSignal): Promise<void> {
+    const { byName, failures } = await askNodes([nodeId], this.deps, signal);
+    const failure = failures.get(nodeId);
+    if (failure !== undefined) throw refusal(failure);
+    const instances = [...byName.values()].flat();
+    const { directory = '' } = instances.find(({ name, hasDriver }) => name === volume && hasDriver) ?? {};
+    if (directory === '') return;
+    const why = this.deps.store.view((tx) => {
+      const stacks = servicesOf(tx, [volume]).map(({ spec }) => stackOf(spec));
+      return replacementRefusal(tx, { nodeId, directory }, stacks, instances);
+    });
+    if (why !== undefined) throw finalRefusal(`volume ${volume} is a folder of its node: ${why}`);
   }
 
   async #swap(id: string, { volume, nodeId, incoming, aside }: Replacement, signal: AbortSignal): Promise<SwapResult> {

@@ -7,6 +7,7 @@ export * from './data-records.js';
 export * from './database-mounts.js';
 export * from './databases.js';
 export * from './deletion.js';
+export * from './directory-mounts.js';
 export * from './foreseen-servers.js';
 export * from './former-copies.js';
 export * from './kept-volumes.js';
