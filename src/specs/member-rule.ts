@@ -43,7 +43,7 @@ export interface MemberUpdate<Member> {
  * - `none`: nothing, because it has another version.
  * - `pending`: nothing yet, because its own update has still to replace it.
  * - `unproven`: it has the version, and is not healthy in it.
- * - `unknown`: it has the version, and may have failed in it before it was stopped.
+ * - `unknown`: it is stopped, and may have failed in the version before that.
  * - `failed`: its update to the version was rolled back or paused.
  */
 export type Trial = 'none' | 'pending' | 'unproven' | 'unknown' | 'failed' | 'passed';

@@ -42,13 +42,12 @@ export function awaitedMember(
   if (own === undefined) return undefined;
   const isNew = ({ spec }: Task): boolean => sameProgram(service.spec?.task, spec);
   const goesBack = own.replica?.tasks.some((old) => old.wasHealthy === true && isNew(old) && !isNew(task)) === true;
-  const mayHaveFailed = !goesBack && !isRolledBack(service);
   const update = {
     wasHealthy: task.wasHealthy === true,
     isRecent: Math.abs(nowMs - msFromTimestamp(service.updateStatus?.startedAt)) < REPAIR_MS,
     goesBack,
     trialOn: (other: Member): Trial =>
-      mayHaveFailed && hasGivenUp(other, service, task) ? 'failed' : trialOn(other, service, task, nowMs),
+      !goesBack && hasGivenUp(other, service, task) ? 'failed' : trialOn(other, service, task, nowMs),
     isFresh: (other: Member) => isFresh(other, nowMs),
   };
   const objection = objectionTo<Member>({ stops: [own], update }, members);
@@ -92,10 +91,9 @@ export function awaitedByMove(service: Service, nodeId: string, swarm: SwarmObje
 /** What another member tells about the version that the service's update brings to the task. */
 function trialOn(other: Member, service: Service, task: Task, nowMs: number): Trial {
   const { replica, service: otherService } = other;
+  if (replica === undefined) return other.kind === 'stopped' ? 'unknown' : 'none';
   const update = { before: task.spec, after: service.spec?.task };
   const current = otherService.spec?.task;
-  if (other.kind === 'stopped' && sharesChange(update, { before: task.spec, after: current })) return 'unknown';
-  if (replica === undefined) return 'none';
   const isCurrent = ({ spec }: Task): boolean => sameProgram(current, spec);
   if (!replica.live.every(isCurrent)) return 'pending';
   if (otherService.id === service.id && isPaused(service)) return 'failed';
@@ -119,7 +117,7 @@ function hasGivenUp({ service: otherService, replica }: Member, service: Service
   const left = (replica?.tasks ?? []).filter(
     (old) => hasStarted(old) && !sameProgram(current, old.spec) && statusMs(old) >= sinceMs,
   );
-  if (isRolledBack(otherService))
+  if (isRolledBack(otherService) && !isRolledBack(service))
     return left.some(({ spec }) => sharesChange(update, { before: current, after: spec }));
   const isLikeUpdate = (spec: TaskSpec | undefined): boolean =>
     sharesChange(update, { before: task.spec, after: spec });

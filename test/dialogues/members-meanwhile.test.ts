@@ -19,18 +19,22 @@ describe('while a bad update waits', () => {
     expect(images()).toEqual(['db:1', 'db:1']);
   });
 
-  it('a member that crashes again and again keeps its version, although the failed one is stopped', async () => {
-    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
-    const healthy = running().map(serviceNameOf);
-    const failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name));
-    await run(`stack stop shop ${failed}`);
-    const { executor } = world().host(running()[0]!.nodeId);
-    for (let count = 0; count < 3; count++) {
-      for (const id of executor.running()) executor.crash(id, 1);
-      await run('advance 15s');
-    }
-    expect(images()).toEqual(['db:1', 'db:1']);
-  });
+  it.each(['stopped', 'corrected and stopped'])(
+    'a crashing member keeps its version if the failed one is %s',
+    async (how) => {
+      await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+      const healthy = running().map(serviceNameOf);
+      const failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name));
+      if (how !== 'stopped') await run(`service update ${failed} --image db:2 --detach`, 'advance 20s');
+      await run(`stack stop shop ${failed}`);
+      const { executor } = world().host(running()[0]!.nodeId);
+      for (let count = 0; count < 3; count++) {
+        for (const id of executor.running()) executor.crash(id, 1);
+        await run('advance 15s');
+      }
+      expect(images()).toEqual(['db:1', 'db:1']);
+    },
+  );
 
   it('scaling away the replica that has failed gives the others no turn, and the correction is taken', async () => {
     const two = (image: string): string => replicas(image).replace('replicas=3', 'replicas=2');
@@ -75,4 +79,10 @@ it('offers no move off a drained node while the group would refuse it', async ()
   expect(waiting).not.toContain('--move-data');
   await run(`node activate ${nodeOf('db2')}`, 'stack start shop');
   expect(await answer(drain)).toContain('--move-data');
+});
+
+it('warns of an assignment that brings the volume of a removed replica to the node of another', async () => {
+  await run(replicas('db:1'), DEPLOY, 'service scale shop_db=2', 'advance 10s');
+  const [node] = nodes();
+  expect(await answer(`data assign v3 --node ${node} --yes`)).toMatch(`warning: ${node} has shop_db.`);
 });

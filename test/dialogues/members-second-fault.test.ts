@@ -188,6 +188,17 @@ describe('a version that has failed on another member', () => {
     expect([images(), reached.size]).toEqual([['db:1', 'db:1', 'db:2'], 1]);
   });
 
+  it('stops there, although a rollback has brought it back to the others', async () => {
+    await run(...members('db:1'), DEPLOY);
+    const reached = startsOf('bad');
+    await run(...members('bad'), 'deploy --detach', 'advance 1m');
+    const [failed = ''] = [...reached].map((name) => name.split('.')[0]);
+    for (const name of running().map(serviceNameOf))
+      await run(`service update ${name} --image db:2 --detach`, `service rollback ${name} --detach`);
+    await run(`service update ${failed} --image db:2 --detach`, 'advance 2m');
+    expect([images(), reached.size]).toEqual([['db:1', 'db:1', 'db:2'], 1]);
+  });
+
   it('is not assumed of a member that was healthy in it, and has got a third one', async () => {
     await run(...members('db:1'), DEPLOY, 'image db:3 start=5s', ...members('db:2'), 'deploy --detach', 'advance 9s');
     const [first] = running().filter(({ spec }) => imageOfSpec(spec) === 'db:2');

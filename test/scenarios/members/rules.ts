@@ -39,7 +39,7 @@ export class MemberRules {
   /** By member or node: since when it waits without a reason. */
   readonly #waits = new Map<string, number>();
   /** The runs after which the user has given their member another volume. */
-  readonly #reassigned = new Set<Run | undefined>();
+  readonly #reassigned = new Set<Run>();
 
   constructor(
     private readonly facts: Facts,
@@ -79,7 +79,7 @@ export class MemberRules {
 
   /** The member waits for its new node from now on, and no longer for that of its last run. */
   reassigns(member: string): void {
-    this.#reassigned.add(this.facts.containers.lastOf(member));
+    for (const run of this.facts.containers.runsOf(member)) this.#reassigned.add(run);
   }
 
   /** A drain or a move has failed with this error. */
@@ -139,8 +139,12 @@ export class MemberRules {
       const earlier = containers.runsOf(member).filter(({ startMs }) => startMs < leftMs);
       const hasFailed = ({ image, failedMs = Infinity }: Run): boolean =>
         image === run.image && failedMs > wish.sinceMs && failedMs < leftMs;
-      const { image, endMs = Infinity } = earlier.at(-1) ?? {};
-      return earlier.some(hasFailed) || (image === run.image && endMs > leftMs);
+      const latest = earlier.at(-1);
+      if (earlier.some(hasFailed)) return true;
+      if (latest?.image !== run.image || (latest.endMs ?? Infinity) <= leftMs) return false;
+      // A trial that the user has ended before it could fail says nothing about the version.
+      const { isOwnDeed = false, atMs = Infinity } = witness.stopOf(latest) ?? {};
+      return latest.failedMs !== undefined || !isOwnDeed || atMs > leftMs;
     });
     if (other === undefined) return;
     const how = stop === undefined ? 'has crashed, and comes back' : 'was healthy, and is replaced';

@@ -10,6 +10,7 @@ import { followDoctor } from './remedies.js';
 import type { MemberRules } from './rules.js';
 import { GroupStage } from './stage.js';
 import { GroupUser } from './user.js';
+import { replicasOf } from './witness.js';
 
 const ACTIONS_PER_SEED = 7;
 
@@ -76,7 +77,7 @@ async function correct(user: GroupUser): Promise<void> {
     assert(count < CURE.countMax, 'a group is not well, although the user has corrected all and followed the doctor');
     await followDoctor(user);
     // A remedy may have rolled the correction back.
-    if (!hasVersionsOfFile(user)) await deployCorrection(user);
+    if (!matchesFile(user)) await deployCorrection(user);
   }
   stage.judge.endRound();
   stage.judge.check();
@@ -87,10 +88,12 @@ async function deployCorrection(user: GroupUser): Promise<void> {
   assert(code === 0, `the correction is refused: ${text}`);
 }
 
-function hasVersionsOfFile({ stage, images }: GroupUser): boolean {
-  return [...images].every(([group, image]) =>
-    servicesOf(group).every((name) => imageOfSpec(stage.service(`${STACK}_${name}`)?.spec?.task) === image),
-  );
+function matchesFile({ stage, images }: GroupUser): boolean {
+  return [...images].every(([group, image]) => {
+    const services = servicesOf(group).map((name) => stage.service(`${STACK}_${name}`));
+    const replicas = services.reduce((sum, service) => sum + replicasOf(service), 0);
+    return replicas === group.size && services.every((service) => imageOfSpec(service?.spec?.task) === image);
+  });
 }
 
 async function getsWell(user: GroupUser): Promise<boolean> {

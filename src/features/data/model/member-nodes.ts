@@ -44,8 +44,15 @@ export function otherMembersOn(
   nodeId: string,
   volumes: readonly string[],
 ): readonly MemberPlace[] {
-  const coming = membersTiedTo(tx, volumes).filter((member) => member.nodeId !== nodeId);
-  const there = coming.flatMap(({ service }) => memberPlaces(tx, service)).filter((one) => one.nodeId === nodeId);
+  const tied = membersTiedTo(tx, volumes);
+  const coming = tied.filter((member) => member.nodeId !== nodeId).map(({ service }) => service);
+  // A replica that scaling has removed returns to its volume when it is added again.
+  const scaledDown = servicesOf(tx, volumes).filter(
+    (service) => memberCount(service) > 1 && !tied.some((member) => member.service.id === service.id),
+  );
+  const there = [...coming, ...scaledDown]
+    .flatMap((service) => memberPlaces(tx, service))
+    .filter((one) => one.nodeId === nodeId);
   return [...new Map(there.map((member) => [member.name, member])).values()];
 }
 
