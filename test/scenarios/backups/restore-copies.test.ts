@@ -192,6 +192,14 @@ it('assigns a volume that is gone to another node, although its backup job waits
   expect((await run('data assign shop_pg --node w3 --yes')).said).toContain('shop_pg is on w3');
 });
 
+it('remembers no copy on a node that was assigned the volume, and never had it', async () => {
+  const { swarm, run } = await begin();
+  await run('service scale shop_db=0 --yes');
+  await run('data assign shop_pg --node w3 --yes');
+  await run(`${RESTORE} --to w4`);
+  expect((await swarm.run('cluster doctor --json')).out).not.toContain('shop_pg on w3 has');
+});
+
 it('offers no undo of a restore whose volume was gone', async () => {
   const { swarm, run } = await begin();
   await run('service scale shop_db=0 --yes');

@@ -311,7 +311,8 @@ function withFormerCopies(
   const asidePlace = { nodeId, name: aside, hostname: nodeName(tx, nodeId) };
   const arriving = { nodeId, name: incoming || volume };
   if (leavesHome(arrival)) {
-    const left = withOtherFiles(wasRemoved(record) ? record : withCurrentDeparted(record, why), arriving);
+    const leavesNoCopy = wasRemoved(record) || arrival.isHomeEmpty;
+    const left = withOtherFiles(leavesNoCopy ? record : withCurrentDeparted(record, why), arriving);
     return incoming === '' ? left : withFormerAt(left, { nodeId, name: volume }, asidePlace);
   }
   // Without incoming files, the tasks continue on what they had, unless that is gone.
