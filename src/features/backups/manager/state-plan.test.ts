@@ -7,13 +7,15 @@ import {
   HostRecordSchema,
   ProxySettingsSchema,
   ProxyStateSchema,
+  ServiceSchema,
   SiteCertificateSchema,
 } from '../../../api/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
+import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import { MemoryStore, type WriteTransaction } from '../../../store/index.js';
 import { ACCOUNTS, HOST_RECORDS, OWN_CERTIFICATES } from '../../proxy/model/certificates.js';
 import { putSettings, putState } from '../../proxy/model/index.js';
-import { stateFingerprint } from './state-plan.js';
+import { builtImages, stateFingerprint } from './state-plan.js';
 
 type Change = (tx: WriteTransaction) => void;
 
@@ -49,4 +51,13 @@ it.each<[string, boolean, Change]>([
   const before = store.view(stateFingerprint);
   await store.update(change);
   expect(store.view(stateFingerprint) !== before).toBe(isDue);
+});
+
+it("leaves a preview's images out of the swarm's backup", () => {
+  const running = (image: string, labels = {}) =>
+    create(ServiceSchema, { spec: { task: { runtime: { case: 'container', value: { image, labels } } } } });
+  const production = running('swarmkit.invalid/shop-app:8195cf7a90c6');
+  const preview = running('swarmkit.invalid/shop-pr-1-web:8195cf7a90c6-shop-pr-1', { [PREVIEW_LABEL]: 'shop-pr-1' });
+
+  expect(builtImages([production, preview])).toEqual(['swarmkit.invalid/shop-app:8195cf7a90c6']);
 });

@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { backOffMs, HOUR_MS } from '../../../base/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
-import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
+import { isPreviewTask, ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecords } from '../../data/model/index.js';
 import { nextTime, parseSchedule, scheduleProblem, TimeZone } from '../../jobs/manager/index.js';
@@ -77,7 +77,11 @@ export function declaredServices(tx: ReadTransaction): readonly Service[] {
   return tx.find('service', by.all()).filter((service) => !isRun(service));
 }
 
-/** The images of these services that were built for the swarm, and so are in no registry. */
+/**
+ * The images of these services that were built for the swarm, and so are in no registry. Those of previews are left out:
+ * their upload would delay the next backup, and a drain of the node that makes this one.
+ */
 export function builtImages(services: readonly Service[]): readonly string[] {
-  return [...new Set(services.map(({ spec }) => imageOfSpec(spec?.task)).filter(isSwarmImage))].sort();
+  const tasks = services.map(({ spec }) => spec?.task).filter((task) => !isPreviewTask(task));
+  return [...new Set(tasks.map((task) => imageOfSpec(task)).filter(isSwarmImage))].sort();
 }
