@@ -86,3 +86,12 @@ it('warns of an assignment that brings the volume of a removed replica to the no
   const [node] = nodes();
   expect(await answer(`data assign v3 --node ${node} --yes`)).toMatch(`warning: ${node} has shop_db.`);
 });
+
+it('offers to move members off the node that they share only if each has a free one', async () => {
+  await run(...members('db:1'), DEPLOY);
+  const node = nodeOf('db3');
+  await run(`data assign v2 --node ${node} --yes`, 'advance 20s');
+  expect(await answer(`node drain ${node} --wait`)).toContain('add nodes until each member can move');
+  await run('nodes w4');
+  expect(await answer(`node drain ${node} --wait`)).toContain('--move-data');
+});

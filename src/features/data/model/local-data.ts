@@ -1,7 +1,9 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { isDrainingSafely } from '../../../specs/labels.js';
-import { objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { memberWords, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
+import { awaitedByMove } from '../../../specs/member-waits.js';
+import { memberKeyOf } from '../../../specs/members.js';
 import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
@@ -15,6 +17,7 @@ import {
   storageIn,
   volumePatterns,
 } from './local-volumes.js';
+import { freeNodes, membersTiedTo } from './member-nodes.js';
 
 /**
  * Returns the spec with its pin, which is the constraint that names the node of the service's volumes. The pin is taken
@@ -64,10 +67,25 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
     .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
+  const move =
+    obstacleOfMembers(tx, node.id, volumes) ??
+    `move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}`;
   throw refusal(
-    `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}, ` +
+    `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: ${move}, ` +
       `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,
   );
+}
+
+/** What to do first, if a move of the members that share the node would be refused. */
+function obstacleOfMembers(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): string | undefined {
+  const members = membersTiedTo(tx, volumes);
+  const [missing] = members.flatMap(({ service }) => awaitedByMove(service, nodeId, objectsIn(tx)) ?? []);
+  if (missing !== undefined) return `move them once their group no longer lacks ${memberWords(missing)}`;
+  const lacksNodes = members.some(({ service }) => {
+    const together = members.filter((other) => memberKeyOf(other.service) === memberKeyOf(service));
+    return freeNodes(tx, service).length < together.length;
+  });
+  return lacksNodes ? 'add nodes until each member can move to one of its own' : undefined;
 }
 
 function mustMove(tx: ReadTransaction, task: Task): boolean {
