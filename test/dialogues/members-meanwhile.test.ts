@@ -95,3 +95,9 @@ it('offers to move members off the node that they share only if each has a free 
   await run('nodes w4');
   expect(await answer(`node drain ${node} --wait`)).toContain('--move-data');
 });
+
+it('warns of an assignment if another member turns out to be lost while it is checked', async () => {
+  await run(...members('db:1'), DEPLOY, 'nodes w4');
+  await run(`lose ${nodeOf('db1')}`, 'advance 8s');
+  expect(await answer('data assign v2 --node w4 --yes')).toContain('the assignment would stop shop_db2');
+});

@@ -67,11 +67,12 @@ export async function assign(
   const notices: Notice[] = [];
   for (const target of targets) notices.push(plainNotice(await consequenceOf(target, deps)));
   if (request.dryRun) {
+    // The search waits for a lost node until that counts as down, so the warnings are made after it.
+    const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
     notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
     notices.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)).map(warningNotice));
-    const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     return responseWith(
       notices,
       deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)),
