@@ -26,6 +26,9 @@ const REST_STEP_MS = 500;
 /** The last lines of `data restore`. */
 export const RESTORED = /^(\S+) (?:is (?:restored )?on|(has its earlier files))/gm;
 
+/** The last lines of a restore, a move or an assignment. */
+const PLACED = /^(\S+) (?:is (?:restored )?on|has its earlier files again on) (\w+)/gm;
+
 /** Where Compose runs the project. */
 export interface Home {
   readonly node: string;
@@ -66,6 +69,8 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
   /** The commands of the last action that has run any. */
   printed: Printed[] = [];
   protected override readonly waitLimit = '20s';
+  /** By the last mount of a volume: the node to which a command has taken it, while no task has mounted it there. */
+  readonly #laterNodes = new WeakMap<object, string>();
 
   /** @param directory the folder on the manager from which the user deploys. */
   constructor(
@@ -122,6 +127,9 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
   override async end(running: Running): Promise<Outcome> {
     const outcome = await super.end(running);
     this.printed.push({ ...outcome, losses: running.losses ?? [] });
+    for (const [, volume, node = ''] of outcome.text.matchAll(PLACED))
+      for (const place of this.stage.application.places.values())
+        if (place.name === volume) this.#laterNodes.set(place, node);
     this.stage.judge.checkNothingLost();
     return outcome;
   }
@@ -130,7 +138,10 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
   override async run(line: string): Promise<Outcome> {
     if (!line.startsWith('data restore')) return super.run(line);
     const { application, swarm } = this.stage;
-    const places = [...application.places.values()];
+    const places = [...application.places.values()].map((place) => ({
+      name: place.name,
+      node: this.#laterNodes.get(place) ?? place.node,
+    }));
     const before = new Map(places.map(({ name, node }) => [name, [...(swarm.files(node, name) ?? [])]]));
     const outcome = await super.run(line);
     if (outcome.text.includes('gave up waiting')) this.replaced.clear();

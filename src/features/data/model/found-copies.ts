@@ -53,7 +53,8 @@ export function findCopies(
     return [unusedCopy(instance, record), ...folder];
   });
   // Nodes do not list an anonymous volume until it has a stamp.
-  const mayHaveCurrent = (nodeId: string): boolean => !answeredNodeIds.has(nodeId) || isAnonymousName(volume);
+  const mayBeUnlisted = isAnonymousName(volume) && !(record && checkOf(record)?.stampId);
+  const mayHaveCurrent = (nodeId: string): boolean => !answeredNodeIds.has(nodeId) || mayBeUnlisted;
   // A single replica returns to the first copy of a spread service, even if the others have left its lost node.
   const firstId = record === undefined ? homeOfSpread(spreadRecord(tx, volume), (id) => tx.get('node', id)) : undefined;
   const expectedNodeIds = firstId === undefined ? [...currentNodeIds] : [...currentNodeIds, firstId];
