@@ -2,6 +2,7 @@
 // for such a node.
 import {
   createdMs,
+  hasEnded,
   isComplete,
   isDown,
   isDrained,
@@ -70,7 +71,9 @@ function awaitedNode(service: Service, { tasks }: Replica, nodes: readonly Node[
       ? { awaited: 'a node that was removed', node: undefined }
       : unavailable(nodeOf(pin));
   const last = nodeOf(tasks.find(({ nodeId }) => nodeId !== '')?.nodeId);
-  return unavailable(last) ?? unavailable(lackingNode(service, nodes));
+  // The next task may only wait for the volume or the port of the last one.
+  const isStopping = tasks.some((task) => task.nodeId === last?.id && !hasEnded(task));
+  return unavailable(last) ?? (isStopping ? undefined : unavailable(lackingNode(service, nodes)));
 }
 
 /** An unavailable node without which the service's placement allows too few tasks. */

@@ -1,6 +1,8 @@
 // For which member an update, a safe drain or a move waits. They describe their next step to the rule in `member-rule.ts`.
 import {
+  createdMs,
   effectiveUpdate,
+  hasEnded,
   hasHealthCheck,
   isPaused,
   isRunnable,
@@ -16,7 +18,7 @@ import {
 } from '../api/index.js';
 import { isFailing, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
 import { objectionTo, type Trial } from './member-rule.js';
-import { sharesChange } from './member-versions.js';
+import { sameVersion, sharesChange } from './member-versions.js';
 import { memberOf } from './members.js';
 import { THRESHOLDS, uptimeMs } from './replicas.js';
 import { sameProgram } from './task-dirty.js';
@@ -42,12 +44,13 @@ export function awaitedMember(
   if (own === undefined) return undefined;
   const isNew = ({ spec }: Task): boolean => sameProgram(service.spec?.task, spec);
   const goesBack = own.replica?.tasks.some((old) => old.wasHealthy === true && isNew(old) && !isNew(task)) === true;
+  const sinceMs = waitingSinceMs(service, own);
   const update = {
     wasHealthy: task.wasHealthy === true,
     isRecent: Math.abs(nowMs - msFromTimestamp(service.updateStatus?.startedAt)) < REPAIR_MS,
     goesBack,
     trialOn: (other: Member): Trial =>
-      !goesBack && hasGivenUp(other, service, task) ? 'failed' : trialOn(other, service, task, nowMs),
+      !goesBack && hasGivenUp(other, service, task, sinceMs) ? 'failed' : trialOn(other, service, task, nowMs),
     isFresh: (other: Member) => isFresh(other, nowMs),
   };
   const objection = objectionTo<Member>({ stops: [own], update }, members);
@@ -110,10 +113,14 @@ function trialOn(other: Member, service: Service, task: Task, nowMs: number): Tr
  * Whether another member has tried the same version while this update waited, and has left it again: by a rollback, or
  * for a third version without having been healthy.
  */
-function hasGivenUp({ service: otherService, replica }: Member, service: Service, task: Task): boolean {
+function hasGivenUp(
+  { service: otherService, replica }: Member,
+  service: Service,
+  task: Task,
+  sinceMs: number,
+): boolean {
   const update = { before: task.spec, after: service.spec?.task };
   const current = otherService.spec?.task;
-  const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
   const left = (replica?.tasks ?? []).filter(
     (old) => hasStarted(old) && !sameProgram(current, old.spec) && statusMs(old) >= sinceMs,
   );
@@ -123,6 +130,16 @@ function hasGivenUp({ service: otherService, replica }: Member, service: Service
     sharesChange(update, { before: task.spec, after: spec });
   const tried = left.filter(({ spec }) => isLikeUpdate(spec));
   return tried.length > 0 && !tried.some(({ wasHealthy }) => wasHealthy) && !isLikeUpdate(current);
+}
+
+/** Since when the member has waited for its service's version. A restart begins a new update, but the same wait. */
+function waitingSinceMs({ spec, updateStatus }: Service, { replica }: Member): number {
+  let sinceMs = msFromTimestamp(updateStatus?.startedAt);
+  for (const task of replica?.tasks ?? []) {
+    const hasWaited = task.standby !== undefined && sameVersion(spec?.task, task.spec);
+    if (hasWaited && (!hasEnded(task) || statusMs(task) >= sinceMs)) sinceMs = Math.min(sinceMs, createdMs(task));
+  }
+  return sinceMs;
 }
 
 function isRolledBack({ updateStatus }: Service): boolean {

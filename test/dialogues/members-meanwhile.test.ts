@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
-import { serviceNameOf } from '../../src/api/index.js';
+import { DeployedService_State, serviceNameOf } from '../../src/api/index.js';
+import { deploymentsOf } from '../../src/features/stacks/model/index.js';
 import { DEPLOY, memberDialogues, members, replicas } from './members.test-helper.js';
 
 const { run, answer, world, running, images, nodes, nodeOf } = memberDialogues();
@@ -17,6 +18,15 @@ describe('while a bad update waits', () => {
     for (const id of executor.running()) executor.crash(id, 1);
     await run('advance 30s');
     expect(images()).toEqual(['db:1', 'db:1']);
+  });
+
+  it('a restart does not forget that the version has failed on a member which has got another', async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+    const healthy = running().map(serviceNameOf);
+    const failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name));
+    await run(`service update ${failed} --image db:2 --detach`, 'advance 1m');
+    await run(`service restart ${healthy[0]} --detach`, 'advance 2m');
+    expect(images()).toEqual(['db:1', 'db:1', 'db:2']);
   });
 
   it.each(['stopped', 'corrected and stopped'])(
@@ -51,6 +61,15 @@ describe('while a bad update waits', () => {
     await run(`node drain ${node}`, 'nodes w4', 'advance 1s');
     expect(await run(`node drain ${node} --move-data --plan`)).toMatch(/ w4 +shop_db/);
   });
+});
+
+it('gives members that were unhealthy before a deployment the time to rejoin', async () => {
+  await run(...members('db:1'), DEPLOY, 'image db:1 start=5s unhealthy');
+  const { executor } = world().host(nodeOf('db2'));
+  for (const id of executor.running()) executor.crash(id, 1);
+  await run('advance 12m', ...members('db:2', 1), 'deploy --detach', 'advance 3s');
+  const [deployment] = world().store.view((tx) => deploymentsOf(tx, 'shop').slice(-1));
+  expect(deployment?.services.map(({ state }) => state)).not.toContain(DeployedService_State.FAILED);
 });
 
 it('warns of an assignment that brings two members to a free node', async () => {

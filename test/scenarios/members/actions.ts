@@ -128,7 +128,9 @@ async function moveSlowly(user: GroupUser): Promise<void> {
   if (node === undefined) return;
   const { localVolumes } = user.stage.world.host(node).executor;
   localVolumes.disk = 'stuck';
-  const move = user.start(`data move ${user.pick(volumesOf(group.shape))} --to ${node} --replace --timeout 90s`);
+  const line = `data move ${user.pick(volumesOf(group.shape))} --to ${node} --replace --timeout 90s`;
+  const move = user.start(line);
+  for (const member of user.membersIn(line)) user.stage.rules.places(member, move);
   await user.stage.pass(2_000);
   localVolumes.disk = 'well';
   for (let count = 0; count < 2 && !move.isOver; count++) {

@@ -141,7 +141,7 @@ async function labelAgain(user: GroupUser, line: string): Promise<void> {
 
 /** The swarm cannot know that a version will fail again. */
 function meetsBadVersion(user: GroupUser, line: string, { text }: Outcome): boolean {
-  const failed = /swarmctl: service (\S+): (?:update|rollback)/.exec(text)?.[1] ?? '';
+  const failed = /swarmctl: service (\S+): (?:update|rollback|\d+ tasks? cannot start)/.exec(text)?.[1] ?? '';
   const service = user.stage.service(line.startsWith('service ') ? serviceIn(user, line) : failed);
   return flawOf(imageOfSpec(service?.spec?.task)) !== undefined;
 }

@@ -169,7 +169,7 @@ export class MemberRules {
 
   #couldRestart(run: Run): boolean {
     const { witness } = this.facts;
-    const isAtHome = this.facts.isOn(run.node) && !this.#reassigned.has(run);
+    const isAtHome = this.facts.isOn(run.node) && !this.#reassigned.has(run) && !this.#isStoppedForCopy(run);
     return witness.hasCrashed(run) && run.flaw === undefined && isAtHome && witness.isWanted(run);
   }
 
@@ -180,6 +180,12 @@ export class MemberRules {
     const { image = '', sinceMs = 0 } = witness.wishFor(run) ?? {};
     const lacksImage = flawOf(image) === 'missing' && sinceMs >= (witness.lastHealthy(run.member)?.endMs ?? 0);
     return node !== undefined && !isDrained(node) && !lacksImage;
+  }
+
+  /** A move that has said that it stops the member is at work, and waits for nobody. */
+  #isStoppedForCopy({ member }: Run): boolean {
+    const line = `stopping ${member.split('.')[0]}`;
+    return (this.#outputs.get(member) ?? []).some(({ isOver, text }) => !isOver && text.split('\n').includes(line));
   }
 
   #shouldDrain(node: string): boolean {

@@ -58,7 +58,7 @@ export function lossesOfRestore(
 
 /** If a volume's current files are out of reach, the source of its last move may have more of them than its backup. */
 export function newerCopyWarnings(restored: RestoredVolume, copies: readonly DataCopy[]): readonly string[] {
-  const { volume } = placeOf(restored);
+  const { volume, nodeId } = placeOf(restored);
   if (currentCopies(volume, copies).some(({ isSeen }) => isSeen)) return [];
   const leftMs = (copy: DataCopy): number => msFromTimestamp(copy.departure?.at);
   const [newest] = copies
@@ -67,6 +67,8 @@ export function newerCopyWarnings(restored: RestoredVolume, copies: readonly Dat
     .toSorted((a, b) => leftMs(b) - leftMs(a));
   const backupMs = backupMsOf(restored);
   if (newest === undefined || leftMs(newest) <= (backupMs ?? 0)) return [];
+  const continuesOnIt = backupMs === undefined && newest.nodeId === nodeId;
+  if (continuesOnIt) return [];
   const { hostname } = newest;
   const than = backupMs === undefined ? '' : ', which is newer than the backup';
   const assign = commandLine(argv`swarmctl data assign ${volume} --node ${hostname}`);

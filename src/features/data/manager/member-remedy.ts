@@ -10,6 +10,7 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { argv, counted, listOf, remedy, type Remedy } from '../../../base/index.js';
+import { abilityConstraint, CONTAINERS_ABILITY } from '../../../specs/abilities.js';
 import { withoutPins } from '../../../specs/data-pin.js';
 import { DRAIN_LABEL } from '../../../specs/labels.js';
 import { memberWords, objectsIn } from '../../../specs/member-health.js';
@@ -104,7 +105,10 @@ export function additionRemedy(
   );
   if (short.length === 0) return undefined;
   const lack = Math.max(...short.map((one) => one.lack));
-  const constraints = short.flatMap(({ service }) => withoutPins(service.spec?.task?.placement?.constraints ?? []));
+  const constraints = short
+    .flatMap(({ service }) => withoutPins(service.spec?.task?.placement?.constraints ?? []))
+    // Every node that `node add` sets up runs containers.
+    .filter((constraint) => constraint !== abilityConstraint(CONTAINERS_ABILITY));
   const fitting = constraints.length === 0 ? '' : ` with ${listOf([...new Set(constraints)])}`;
   const isManager = short.some(({ nodeId }) => wasManager(tx, nodeId));
   return remedy(

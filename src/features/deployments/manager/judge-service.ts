@@ -27,6 +27,7 @@ import { SECOND_MS } from '../../../base/index.js';
 import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { isStuck, memberWords } from '../../../specs/member-health.js';
 import { memberInTheWay } from '../../../specs/member-waits.js';
+import { memberOf } from '../../../specs/members.js';
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
 import { desiredTasks, isStopping, judgeProgress, type Aim, type Progress } from '../../../specs/service-progress.js';
 import { isStopped } from '../../../specs/stops.js';
@@ -45,6 +46,12 @@ const REPORT_MS = 500;
  * A task that is still NEW after this time is taken to be stuck: the allocator cannot give it its ports or addresses.
  */
 const ALLOCATION_MS = 15 * SECOND_MS;
+
+/**
+ * A member that was unhealthy before the deployment gets this much time. It may only have lacked another member, which
+ * the deployment repairs.
+ */
+const REJOIN_MS = 120 * SECOND_MS;
 
 /** What judging reads of the swarm at one moment. */
 export interface SwarmSnapshot {
@@ -192,11 +199,14 @@ function classifyTasks(
   const isNew = (task: Task): boolean =>
     createdMs(task) >= startedMs || (isWritten && isOfCurrentVersion(service, task));
   const graceMs = goesBack && change === DeployedService_Change.UPDATED ? 0 : THRESHOLDS.deployment.overdueMs;
+  const mayRejoin = memberOf(service) !== undefined && Math.abs(nowMs - startedMs) < REJOIN_MS;
+  const hasHadTime = (task: Task): boolean =>
+    Math.abs(nowMs - statusMs(task)) >= graceMs && !(mayRejoin && statusMs(task) < startedMs);
   return {
     all,
     current: deployed.filter(isLive),
     ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
-    neverHealthy: deployed.find((task) => isOverdue(task) && Math.abs(nowMs - statusMs(task)) >= graceMs),
+    neverHealthy: deployed.find((task) => isOverdue(task) && hasHadTime(task)),
     unreachable: Math.abs(nowMs - startedMs) < PORT_CORRECTION_MS ? undefined : deployed.find(hasClosedPort),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
     hasStaleTask: all.some((task) => hasStaleStatus(task, { nodes, nowMs })),

@@ -54,8 +54,8 @@ function countLines({ slots, kept, order, awaitedNode }: PlanServiceResponse): r
   return [
     ...(order === '' ? [] : [order]),
     ...(kept === 0n ? [] : [`${kept} ${kept === 1n ? 'task stays as it is' : 'tasks stay as they are'}`]),
-    ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? 'task' : 'tasks'} cannot be scheduled`]),
     ...(awaitedNode === '' ? [] : [`the update will wait for ${awaitedNode}`]),
+    ...(waiting === 0 ? [] : [`${waiting} ${waiting === 1 ? 'task' : 'tasks'} cannot be scheduled`]),
   ];
 }
 
