@@ -99,6 +99,14 @@ it('counts the time for which members share a node from the start there, and ask
   expect(finding?.action).toMatch(/node add HOST.*data move v3 --to NODE/);
 });
 
+it('separates members by a move that works although the free node has an old copy', async () => {
+  await run(...members('db:1'), DEPLOY);
+  const earlier = nodeOf('db3');
+  await run(`data assign v3 --node ${nodeOf('db2')} --yes`, 'advance 1m');
+  const finding = (await problems()).find(({ code }) => code === 'members-share-node');
+  expect(finding?.action).toBe(`swarmctl data move v3 --to ${earlier} --replace`);
+});
+
 it('gives a stack that is deployed right after its removal no revision of the removed one', async () => {
   await run('declare web web:1', DEPLOY, 'advance 1m', 'declare web web:2', DEPLOY, 'advance 1m');
   await run('stack rm shop', 'declare web web:3', DEPLOY, 'advance 1m');

@@ -35,10 +35,11 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
     const target = free === undefined ? 'NODE' : nodeArgument(free, tx.find('node', by.all()));
     // A move is refused while the group needs the member. A restart waits.
     const objection = record && objectionTo({ stops: [last] }, members);
+    const hasOldCopy = free !== undefined && record?.earlierNodeIds.includes(free.id) === true;
     const separation =
       record === undefined
         ? argv`swarmctl service restart ${nameOf(last.service)}`
-        : argv`swarmctl data move ${record.volume} --to ${target}`;
+        : argv`swarmctl data move ${record.volume} --to ${target} ${hasOldCopy ? ['--replace'] : []}`;
     return [
       {
         id: `members:${key}`,
