@@ -25,6 +25,11 @@ export const DEFAULTS_LABEL = 'com.swarmkit.compose-defaults';
 
 /** A service label: whether it keeps the anonymous volumes of its image. It also marks their mounts. */
 export const DATA_KEEP_LABEL = 'com.swarmkit.data.keep';
+/**
+ * Marks a volume that is bound to a host directory which exists on only one node, so that a move has to copy its files.
+ * If a move replaces such a volume by an ordinary one, the new volume has the directory's path as the value.
+ */
+export const DIRECTORY_LABEL = 'com.swarmkit.data.directory';
 
 /** Marks the proxy's own containers. */
 export const PROXY_LABEL = 'com.swarmkit.proxy';

@@ -87,6 +87,7 @@ function serviceItem(
     image,
     mounts: source === undefined ? [] : [{ type: Mount_Type.VOLUME, source, target, ...options }],
     secrets: given.has('key') ? [secret] : [],
+    labels: given.has('patient') ? { 'com.swarmkit.first-start': 'patient' } : {},
     ...(given.has('healthy') ? { healthcheck: { test: ['CMD', 'true'] } } : {}),
   };
   const isOnce = given.has('job') || given.has('once');

@@ -64,12 +64,25 @@ describe('while a bad update waits', () => {
 });
 
 it('gives members that were unhealthy before a deployment the time to rejoin', async () => {
-  await run(...members('db:1'), DEPLOY, 'image db:1 start=5s unhealthy');
-  const { executor } = world().host(nodeOf('db2'));
-  for (const id of executor.running()) executor.crash(id, 1);
-  await run('advance 12m', ...members('db:2', 1), 'deploy --detach', 'advance 3s');
-  const [deployment] = world().store.view((tx) => deploymentsOf(tx, 'shop').slice(-1));
-  expect(deployment?.services.map(({ state }) => state)).not.toContain(DeployedService_State.FAILED);
+  await run('image slow healthy=999h', ...members('slow', 3, 'patient'), 'deploy --detach', 'advance 12m');
+  await run(...members('db:1', 1, 'patient'), 'deploy --detach --take-over', 'advance 3s');
+  const states = () =>
+    world().store.view((tx) =>
+      deploymentsOf(tx, 'shop')
+        .at(-1)
+        ?.services.map(({ state }) => state),
+    );
+  expect(states()).not.toContain(DeployedService_State.FAILED);
+  await run('advance 3m');
+  expect(states()).toContain(DeployedService_State.FAILED);
+});
+
+it('warns the other members of an outdated copy that no record knows as such', async () => {
+  await run(...members('db:1'), DEPLOY);
+  const former = nodeOf('db1');
+  await run('nodes w4', 'data move v1 --to w4', 'service rm shop_db1', 'advance 20s', 'wipe w4 v1', 'data forget v1');
+  await run(...members('db:1', 1, `on=${former}`), 'deploy --detach', 'advance 20s');
+  expect(await answer(`data assign v1 --node ${former}`)).toMatch(/warning: v2 on w\d LOSES its data too/);
 });
 
 it('warns of an assignment that brings two members to a free node', async () => {

@@ -119,6 +119,17 @@ describe('a node that returns after a restore', () => {
     expect(losses).toMatchObject([{ fate: DELETED, hostname: 'w2', isUncertain: false, remedyCommand: '' }]);
     expect((await swarm.run('cluster doctor --json')).out).not.toContain('data-newer-copy');
   });
+
+  it("is forgotten by the doctor's command if its copy was removed at the engine", async () => {
+    const { swarm, run, bringBack } = await begin();
+    await swarm.lose(swarm.home);
+    await run(RESTORE);
+    await bringBack();
+    swarm.home.executor.localVolumes.volumes.delete('shop_pg');
+    expect((await run('data prune shop_pg --node w2')).said).toContain('shop_pg on w2 was removed already');
+    expect((await swarm.run('cluster doctor --json')).out).not.toContain('data-newer-copy');
+    expect((await swarm.run('data prune shop_pg --node w2')).err).toContain('found no old copy shop_pg on w2');
+  });
 });
 
 describe('the source of a move', () => {

@@ -134,7 +134,7 @@ export const PROCESS_CASES: Readonly<Record<string, Case>> = {
     ],
   },
   'the processes of the host': {
-    services: { collector: { pid: 'host' } },
+    services: { 'host-processes': { pid: 'host' } },
     observations: [inside('cat /proc/[0-9]*/comm 2>/dev/null | grep -x dockerd | head -1', 'dockerd')],
   },
   'a device, and limits under deploy': {

@@ -86,10 +86,14 @@ function warnOfFailures(session: Session, failures: OldCopies['failures']): void
 /** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named or due. */
 async function prune(session: Session, names: readonly string[], flags: PruneFlags): Promise<void> {
   const nodeId = flags.node === undefined ? '' : (await resolveReadyNode(session, flags.node)).id;
-  const { copies, failures } = await session.data.listOldCopies({ nodeId }, session.stream).catch(explain);
+  const { copies, gone, failures } = await session.data.listOldCopies({ nodeId }, session.stream).catch(explain);
   warnOfFailures(session, failures);
   const areNamed = names.length > 0;
-  const listed = areNamed ? namedCopies(copies, names, flags) : copies;
+  const forgotten = gone.filter(({ name }) => names.includes(name) && !copies.some((copy) => copy.name === name));
+  for (const copy of forgotten) await forgetAndTell(session, copy);
+  const left = names.filter((name) => !forgotten.some((copy) => copy.name === name));
+  if (areNamed && left.length === 0) return;
+  const listed = areNamed ? namedCopies(copies, left, flags) : copies;
   const isChosen = ({ keepReason, warning, isDue }: OldCopy): boolean =>
     keepReason === '' && (areNamed || warning === '' || isDue);
   const chosen = listed.filter(isChosen);
@@ -111,6 +115,11 @@ function namedCopies(copies: readonly OldCopy[], names: readonly string[], { nod
   if (unknown === undefined) return copies.filter(({ name }) => names.includes(name));
   const where = node === undefined ? '' : ` on ${node}`;
   throw new SwarmError(Code.NOT_FOUND, `found no old copy ${unknown}${where}: see swarmctl data ls --old`);
+}
+
+async function forgetAndTell(session: Session, { name, nodeId, hostname }: OldCopy): Promise<void> {
+  await session.data.pruneData({ volume: name, nodeId }, session.stream);
+  await session.print(oneLine(`${name} on ${hostname} was removed already`));
 }
 
 /** Returns whether the copy is gone. */

@@ -7,6 +7,8 @@ import { beforeEach, expect, it, vi } from 'vitest';
 import { NEVER } from '../../../base/index.js';
 import { clearFiles, copyFiles, hasFiles, transferFiles } from './transfer-files.js';
 
+// Another test file of this process may have loaded the module without the mock.
+vi.hoisted(() => vi.resetModules());
 vi.mock(import('node:fs/promises'), async (original) => {
   const real = await original();
   return { ...real, rename: vi.fn(real.rename) };

@@ -3,8 +3,8 @@ import { basename, dirname } from 'node:path';
 import type { Stamp, StampedVolume, VolumeStamps } from '../../../agent/exec/index.js';
 import type { CopyCause } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
-import { DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import { NodeDisk } from '../../../platform/storage/disk.js';
+import { DIRECTORY_LABEL } from '../../../specs/labels.js';
 import type { Engine } from '../engine/engine.js';
 
 const FILE = 'swarmkit-stamp.json';

@@ -73,9 +73,11 @@ export async function assign(
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
     notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
     notices.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)).map(warningNotice));
+    const outdated = new Set<string>();
+    for (const target of targets) if ((await target.stampIfAble())?.stamp?.movedTo) outdated.add(target.volume);
     return responseWith(
       notices,
-      deps.store.view((tx) => lossesOf(tx, volumes, copies, nodeId)),
+      deps.store.view((tx) => lossesOf(tx, volumes, copies, { nodeId, outdated })),
     );
   }
   const sights = new Map<string, VolumeSight | undefined>();
@@ -161,12 +163,15 @@ function assigned(tx: ReadTransaction, { volume, nodeId, sight }: Assignment, no
   return recordAfterAssigning(record, nodeId, usedNodeIds);
 }
 
-/** What the tasks have used so far on other nodes. If the swarm does not know that, any copy may have the latest files. */
+/**
+ * What the tasks have used so far on other nodes. If the swarm does not know that, any copy may have the latest files.
+ * `outdated` are the volumes whose stamps on that node say so, whatever their records say.
+ */
 function lossesOf(
   tx: ReadTransaction,
   volumes: readonly string[],
   copies: readonly KnownCopy[],
-  nodeId: string,
+  { nodeId, outdated }: { readonly nodeId: string; readonly outdated: ReadonlySet<string> },
 ): DataLoss[] {
   const left = [...Map.groupBy(copies, ({ volume }) => volume).values()].flatMap((ofVolume) => {
     const latest = ofVolume.filter(({ kind, isOutdated }) => kind === DataCopy_Kind.VOLUME && !isOutdated);
@@ -191,7 +196,7 @@ function lossesOf(
     ...own,
     ...lossesOfFellows(
       tx,
-      volumes.filter((volume) => isKnown(volume) && !isCurrentThere(volume)),
+      volumes.filter((volume) => outdated.has(volume) || (isKnown(volume) && !isCurrentThere(volume))),
     ),
   ];
 }

@@ -34,10 +34,24 @@ export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId:
       .flatMap((copies) => oldCopiesAmong(tx, copies, nowMs))
       .filter(isWanted)
       .sort((a, b) => compareTexts(a.name, b.name) || compareTexts(a.hostname, b.hostname)),
+    gone: goneCopies(tx, found).filter(isWanted),
     failures: found.failures
       .filter(isWanted)
       .map(({ nodeId, hostname, reason }) => ({ hostname, reason, isEarlierNode: earlierNodeIds.has(nodeId) })),
   });
+}
+
+/** The copies that records remember, and that their nodes no longer list. */
+function goneCopies(tx: ReadTransaction, { copies, failures }: FoundCopies) {
+  const byVolume = Map.groupBy(copies, ({ volume }) => volume);
+  const hasAnswered = (nodeId: string): boolean =>
+    tx.get('node', nodeId) !== undefined && !failures.some((failure) => failure.nodeId === nodeId);
+  return dataRecords(tx).flatMap((record) =>
+    formerCopiesOf(record)
+      .filter((former) => !former.isDeleted && hasAnswered(former.nodeId))
+      .filter((former) => byVolume.get(record.volume)?.some((copy) => isAt(copy, former)) !== true)
+      .map(({ name, nodeId, hostname }) => ({ name, nodeId, hostname })),
+  );
 }
 
 /** Deletes an old copy. All checks are repeated, because anything may have changed while the user read the list. */
@@ -57,9 +71,9 @@ export async function deleteOldCopy(
   if (failure !== undefined) throw refusal(failure);
   const listed = answers.byName.get(volume) ?? [];
   const instance = listed.find((one) => isAt(one, place));
-  if (instance === undefined) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
   // Locks the copy and the volume that it came from, so that no move or restore can begin to use the copy.
   using _ = locks.lock([...new Set([name, volume])]);
+  if (instance === undefined) return await store.update((tx) => forgetGoneCopy(tx, place, deps));
   const details = await askForDetails(instance, deps, signal);
   const instances = listed.map((one) => (one === instance ? { ...one, details } : one));
   store.view((tx) => {
@@ -85,6 +99,14 @@ function namesThatDecide(tx: ReadTransaction, name: string): readonly string[] {
     ({ departure, isDeleted }) => departure?.cause !== CopyCause.MOVE && !isDeleted,
   );
   return [...new Set([name, volume, ...heirs.map((heir) => heir.name)])];
+}
+
+/** Otherwise the doctor would go on reporting a copy that somebody has removed at its engine. */
+function forgetGoneCopy(tx: WriteTransaction, place: CopyPlace, deps: DataDeps): void {
+  const record = dataRecord(tx, baseName(place));
+  const isRemembered = record && formerCopiesOf(record).some((former) => isAt(former, place) && !former.isDeleted);
+  if (isRemembered !== true) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
+  noteDeletion(tx, place, deps);
 }
 
 function noteDeletion(tx: WriteTransaction, place: CopyPlace, { random }: DataDeps): void {

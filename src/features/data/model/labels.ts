@@ -1,3 +1,5 @@
+export { DIRECTORY_LABEL } from '../../../specs/labels.js';
+
 /** With the value `stay`, the tasks of a service run only on the node that has their local volumes. */
 export const DATA_LABEL = 'com.swarmkit.data';
 /**
@@ -17,11 +19,6 @@ export const IMAGE_VOLUME_LABEL = 'com.swarmkit.image-volume';
  * volume with them, so this volume ties no task to a node.
  */
 export const COPY_LABEL = 'com.swarmkit.data.copy';
-/**
- * Marks a volume that is bound to a host directory which exists on only one node, so that a move has to copy its files.
- * If a move replaces such a volume by an ordinary one, the new volume has the directory's path as the value.
- */
-export const DIRECTORY_LABEL = 'com.swarmkit.data.directory';
 /**
  * The value of {@link DIRECTORY_LABEL} for a directory that Compose has used before a takeover. The files in that
  * directory then take precedence over those that the first deployment sends.
