@@ -1,13 +1,7 @@
-import {
-  nodeMatches,
-  parseConstraints,
-  unlessWrong,
-  type DataCopy,
-  type EngineVolume,
-  type NodeInventory,
-} from '../../../api/index.js';
+import type { DataCopy, EngineVolume, NodeInventory } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
 import { SINCE_0_15 } from '../../../specs/abilities.js';
+import { mayRunOn } from '../../../specs/constraints.js';
 import { isPerSlot, VolumeUsers } from '../../data/model/index.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
 import { hasComposeDefaults, managersHave } from './defaults.js';
@@ -130,7 +124,7 @@ export function volumesToClaim(
       checkAbsent(volume, { ...facts, stack: project.name, place: placeOf(deployTarget.nodeId) }, remarks);
       if (facts.isAdmin && needsThisNode(users, deployTarget, isNew)) claims.set(name, deployTarget.nodeId);
     } else if (!mayClaim || (others.length > 0 && !hasSeveralCopies)) {
-      const hasChoice = deployTarget.nodes.filter((node) => mayRunOn(node, users)).length > 1;
+      const hasChoice = deployTarget.nodes.filter((node) => mayRunOn(node, constraintsOf(users))).length > 1;
       if (hasChoice && !hasSeveralCopies) refuseChoice(volume, [nodeId, ...others], deployTarget, remarks);
     } else if ((facts.holders.on(nodeId, name)?.driver ?? 'local') === 'local') {
       claims.set(name, nodeId);
@@ -185,17 +179,14 @@ function candidatesFor(
   // Compose cannot have used the volume of a slot.
   if (deployTarget.takeoverContainers !== undefined && kind !== 'slot')
     return having.filter((id) => id === projectNodeIdOf(deployTarget));
-  const allowed = having.filter((id) => deployTarget.nodes.some((node) => node.id === id && mayRunOn(node, users)));
+  const allowed = having.filter((id) =>
+    deployTarget.nodes.some((node) => node.id === id && mayRunOn(node, constraintsOf(users))),
+  );
   return allowed.length > 0 || kind !== 'single' ? allowed : having.filter((id) => id === deployTarget.nodeId);
 }
 
-/**
- * Whether the node meets the constraints of all these services. Invalid constraints are ignored here, because the
- * leader refuses them later.
- */
-function mayRunOn(node: DeployTarget['nodes'][number], users: readonly NamedService[]): boolean {
-  const written = users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? []);
-  return nodeMatches(unlessWrong(() => parseConstraints(written)) ?? [], node);
+function constraintsOf(users: readonly NamedService[]): readonly string[] {
+  return users.flatMap(({ service }) => service.deploy?.placement?.constraints ?? []);
 }
 
 function refuseChoice(

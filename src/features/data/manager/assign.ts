@@ -65,7 +65,12 @@ export async function assign(
   deps.store.view((tx) => checkAssignment(tx, request));
   const targets = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
   const notices: Notice[] = [];
-  for (const target of targets) notices.push(plainNotice(await consequenceOf(target, deps)));
+  const outdated = new Set<string>();
+  for (const target of targets) {
+    const { text, isMarked } = await consequenceOf(target, deps);
+    notices.push(plainNotice(text));
+    if (isMarked) outdated.add(target.volume);
+  }
   if (request.dryRun) {
     // The search waits for a lost node until that counts as down, so the warnings are made after it.
     const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
@@ -73,8 +78,6 @@ export async function assign(
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
     notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
     notices.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)).map(warningNotice));
-    const outdated = new Set<string>();
-    for (const target of targets) if ((await target.stampIfAble())?.stamp?.movedTo) outdated.add(target.volume);
     return responseWith(
       notices,
       deps.store.view((tx) => lossesOf(tx, volumes, copies, { nodeId, outdated })),
@@ -201,11 +204,17 @@ function lossesOf(
   ];
 }
 
+interface Consequence {
+  readonly text: string;
+  /** Whether the stamp on the target node says that its copy is outdated. */
+  readonly isMarked: boolean;
+}
+
 /**
  * Says in a sentence which files the tasks will get on the target node. It also has that node remove any partial copy
  * from an interrupted move. If the node has rejoined under a new id, no record knows of such a copy.
  */
-async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<string> {
+async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<Consequence> {
   const { volume, nodeId, nodeName } = target;
   const record = store.view((tx) => dataRecord(tx, volume));
   const canInspect = await target.ask({ case: 'inspect', value: true }).then(
@@ -218,16 +227,16 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
   const homeNode = record && store.view((tx) => tx.get('node', record.nodeId));
   const home = record && homeName(record, homeNode);
   const nothingCopied = home === undefined || home === nodeName ? '' : ` Nothing is copied from ${home}.`;
-  if (!canInspect)
-    return `Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.${nothingCopied}`;
+  const saying = (text: string, isMarked = false): Consequence => ({ text: text + nothingCopied, isMarked });
+  if (!canInspect) return saying(`Tasks will use the volume ${volume} of ${nodeName}, or an EMPTY one if it has none.`);
   const state = await target.settle(record);
   store.view((tx) => checkNoStrayTask(tx, target, state));
-  if (!state.exists) return `${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.${nothingCopied}`;
+  if (!state.exists) return saying(`${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.`);
   const isMarked = Boolean((await target.stampIfAble())?.stamp?.movedTo);
   const copy = store.view((tx) => copiesOf(tx, volume)).find((one) => isAt(one, { nodeId, name: volume }));
   const { cause = CopyCause.UNKNOWN } = copy?.departure ?? {};
   if (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE)
-    return `Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.${nothingCopied}`;
+    return saying(`Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.`, isMarked);
   const which = isMarked || copy?.isOutdated === true ? 'OLDER copy of' : 'volume';
-  return `Tasks will use the ${which} ${volume} that ${nodeName} has.${nothingCopied}`;
+  return saying(`Tasks will use the ${which} ${volume} that ${nodeName} has.`, isMarked);
 }

@@ -31,7 +31,7 @@ import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
 import { memberAdvice } from './node-remedy.js';
-import { deleteOldCopy, oldCopiesIn } from './old-copies.js';
+import { deleteOldCopy, goneCopies, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { recordAfterForgetting, planMove } from './rules.js';
@@ -116,7 +116,8 @@ export class DataServer implements Component {
       },
       listOldCopies: async ({ nodeId }, { signal }) => {
         const found = await this.#copies.find({ detailsNodeId: nodeId }, FULL_SEARCH, signal);
-        return store.view((tx) => oldCopiesIn(tx, found, nodeId, clock.nowMs()));
+        const { copies, failures } = store.view((tx) => oldCopiesIn(tx, found, nodeId, clock.nowMs()));
+        return { copies, failures, gone: store.view((tx) => goneCopies(tx, found, nodeId)) };
       },
       pruneData: async (request, { signal }) => {
         await deleteOldCopy(request, { ...this.#deps, locks: this.#locks }, signal);

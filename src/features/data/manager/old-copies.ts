@@ -34,20 +34,23 @@ export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId:
       .flatMap((copies) => oldCopiesAmong(tx, copies, nowMs))
       .filter(isWanted)
       .sort((a, b) => compareTexts(a.name, b.name) || compareTexts(a.hostname, b.hostname)),
-    gone: goneCopies(tx, found).filter(isWanted),
     failures: found.failures
       .filter(isWanted)
       .map(({ nodeId, hostname, reason }) => ({ hostname, reason, isEarlierNode: earlierNodeIds.has(nodeId) })),
   });
 }
 
-/** The copies that records remember, and that their nodes no longer list. */
-function goneCopies(tx: ReadTransaction, { copies, failures }: FoundCopies) {
+/**
+ * The copies that records remember, and that their nodes no longer list. Only `data prune` needs them.
+ * @param onlyNodeId limits the list to one node, unless it is empty.
+ */
+export function goneCopies(tx: ReadTransaction, { copies, failures }: FoundCopies, onlyNodeId: string) {
   const byVolume = Map.groupBy(copies, ({ volume }) => volume);
   const hasAnswered = (nodeId: string): boolean =>
     tx.get('node', nodeId) !== undefined && !failures.some((failure) => failure.nodeId === nodeId);
   return dataRecords(tx).flatMap((record) =>
     formerCopiesOf(record)
+      .filter((former) => onlyNodeId === '' || former.nodeId === onlyNodeId)
       .filter((former) => !former.isDeleted && hasAnswered(former.nodeId))
       .filter((former) => byVolume.get(record.volume)?.some((copy) => isAt(copy, former)) !== true)
       .map(({ name, nodeId, hostname }) => ({ name, nodeId, hostname })),

@@ -2,18 +2,9 @@
 // and a bind mount may lead there too. These functions compare mounts by their directories.
 import { posix } from 'node:path';
 
-import {
-  containerOfSpec,
-  Mount_Type,
-  nameOf,
-  nodeMatches,
-  parseConstraints,
-  stackOf,
-  unlessWrong,
-  type Node,
-  type ServiceSpec,
-} from '../../../api/index.js';
+import { containerOfSpec, Mount_Type, nameOf, stackOf, type Node, type ServiceSpec } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
+import { mayRunOn } from '../../../specs/constraints.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord } from './data-records.js';
@@ -54,7 +45,7 @@ export function directoryMounts(
       const directory = posix.resolve(root, volumeOptions?.subpath ?? '');
       return { spec, stack, directory, target: cleanPath(target), isWritable: !readonly, volume };
     });
-    return mounts.length > 0 && mayRunOn(spec, node) ? mounts : [];
+    return mounts.length > 0 && mayRunOn(node, spec.task?.placement?.constraints) ? mounts : [];
   });
 }
 
@@ -104,8 +95,4 @@ export function isWithin(path: string, directory: string): boolean {
 /** Whether two directories are the same, or one contains the other. */
 export function overlap(one: string, other: string): boolean {
   return isWithin(one, other) || isWithin(other, one);
-}
-
-function mayRunOn(spec: ServiceSpec, node: Node): boolean {
-  return nodeMatches(unlessWrong(() => parseConstraints(spec.task?.placement?.constraints ?? [])) ?? [], node);
 }
