@@ -140,3 +140,12 @@ it.each<[string, (swarm: Awaited<ReturnType<typeof begin>>) => Promise<unknown>]
   expect(swarm.volumes()).toEqual(['pg']);
   expect((await swarm.run('stack env ls staging --print')).out).toContain('sesame');
 });
+
+it('says that a stack has no volumes, and asks only about its logs', async () => {
+  const { run } = await begin();
+  await run('service create --name staging_web --image a --label com.docker.stack.namespace=staging');
+  const { code, err } = await run('stack rm --volumes staging');
+  expect(code).not.toBe(0);
+  expect(err).toContain('stack staging has no volumes');
+  expect(err).not.toContain('0 volumes');
+});

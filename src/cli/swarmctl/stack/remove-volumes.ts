@@ -37,6 +37,7 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
       ),
     );
   }
+  if (volumes.length === 0) await report.note(`stack ${stack} has no volumes`);
   for (const warning of warnings) report.warn(warning);
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
   const losses = chosen.flatMap((one) => one.losses);
@@ -49,8 +50,8 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
   let keepsData = chosen.length < volumes.length;
   if (variables.length > 0) await report.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
-  const count = counted(chosen.length, 'volume');
-  if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete its logs and ${count}?`);
+  const deleted = chosen.length === 0 ? 'its logs' : `its logs and ${counted(chosen.length, 'volume')}`;
+  if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${deleted}?`);
   const { lines } = await removeAndShow(session, stack, { flag: '--volumes', volumes: volumes.map(nameOf) });
   await removeLogs(session, stack);
   for (const line of lines) await report.print(line);
