@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { create, DataRecordSchema, taskState, TaskState, type Node, type Task } from '../../src/api/index.js';
 import { Code, SwarmError } from '../../src/base/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
-import { dataFindings, dataRemedy } from '../../src/features/data/manager/index.js';
+import { dataFindings, dataRemedy, remedyForNode } from '../../src/features/data/manager/index.js';
 import { dataRecords, putDataRecord } from '../../src/features/data/model/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
@@ -118,12 +118,27 @@ it('offers the older copy of a volume that was removed after a move', async () =
     'service scale db=1',
     'advance 5s',
   );
-  expect(findings()[0]?.action).toBe(
-    'if w1 still has its older copy, to go back to that: swarmctl data assign pg --node w1; ' +
+  expect(findings()[0]?.action.replace(/ of \d[^,]*/, ' of TIME')).toBe(
+    'if w1 still has its older copy of TIME, to go back to that: swarmctl data assign pg --node w1; ' +
       'to start with an empty volume: swarmctl data assign pg --node w2',
   );
   await followAdvice();
   expect([runningOn(), findings()]).toEqual([['w1'], []]);
+});
+
+it.each([
+  ['was removed', ['service scale db=0', 'advance 5s', 'wipe w3 pg', 'service scale db=1']],
+  ['is on a node that is down', ['lose w3']],
+  ['is on a node that was removed', ['lose w3', 'advance 1m', 'node rm --force w3']],
+])('offers each older copy of a volume that %s, the newest first', async (_, commands) => {
+  await run('nodes w3', 'data move pg --to w2', 'advance 2m', 'data move pg --to w3', ...commands, 'advance 1m');
+  const both = /data assign pg --node w2;.*data assign pg --node w1(;|$)/;
+  const { store } = dialogue.world;
+  expect(store.view((tx) => dataRemedy(tx, waiting(), lastBackups(tx))?.action)).toMatch(both);
+  if (commands.includes('lose w3'))
+    expect(store.view((tx) => remedyForNode(tx, 'w3', lastBackups(tx)).action)).toMatch(both);
+  await run('data assign pg --node w2 --yes', 'advance 10s');
+  expect(runningOn()).toContain('w2');
 });
 
 it('lists a volume that was recreated as such, while no task needs it', async () => {
@@ -179,5 +194,11 @@ it('advises a restore for a volume whose node was removed, and says what an assi
   // Like the job of a restored volume, it has not run yet.
   await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);
   expect(remedy()).toBe(`the node of pg was removed; if it has a backup: swarmctl data restore pg; ${assign}`);
-  expect(await dialogue.answer('data ls')).toMatch(/no run yet\n.*earlier snapshots.*swarmctl data snapshots pg/);
+});
+
+it('says of a new backup job only that it has not run, because an earlier job may have', async () => {
+  await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);
+  const listed = await dialogue.answer('data ls');
+  expect(listed).toMatch(/none by this job\n.*job has not run yet.*swarmctl data snapshots pg/);
+  expect(listed).not.toContain('was restored');
 });

@@ -163,9 +163,12 @@ async function printVolumes(session: Session, volumes: readonly DataVolume[], is
     if (backupTest?.postponed && !backupTest.isOff)
       await session.report.note(postponedLine(name, backupTest.postponed));
   }
-  for (const { name } of volumes.filter((one) => backupStateOf(one) === 'no run yet')) {
+  // A job knows only its own runs. The volume may have had another job, as before its stack was renamed.
+  for (const { name, backupJob } of volumes.filter((one) => backupStateOf(one) === 'none by this job')) {
     const command = commandLine(argv`swarmctl data snapshots ${name}`);
-    await session.report.note(oneLine(`if ${name} was restored, its earlier snapshots still count: ${command}`));
+    await session.report.note(
+      oneLine(`${backupJob} has not run yet; to see any snapshots by earlier jobs: ${command}`),
+    );
   }
 }
 

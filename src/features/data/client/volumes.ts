@@ -45,11 +45,11 @@ export function listVolumesAndCopies({ data, call }: Connection): Promise<ListDa
 }
 
 /** The state of the volume's backups. It is `unknown` if the leader is too old to report it. */
-export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'no run yet' | 'failed' | 'good' {
+export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'none by this job' | 'failed' | 'good' {
   if (volume.backupJob === undefined) return 'unknown';
   if (volume.backupJob === '') return 'no job';
   if (volume.hasBackupFailed) return 'failed';
-  return volume.backedUpAt === undefined ? 'no run yet' : 'good';
+  return volume.backedUpAt === undefined ? 'none by this job' : 'good';
 }
 
 /**

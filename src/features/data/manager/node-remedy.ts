@@ -3,6 +3,7 @@ import {
   create,
   isDown,
   MemberAdviceSchema,
+  minuteText,
   nodeArgument,
   reportedRemedy,
   stackOf,
@@ -10,12 +11,22 @@ import {
   type MemberAdvice,
   type Node,
 } from '../../../api/index.js';
-import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
+import { argv, commandLine, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { membersWith, objectsIn } from '../../../specs/member-health.js';
 import { hasMajorityWithout } from '../../../specs/member-rule.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { dataRecords, isNodeLost, rejoinedAs, volumeUsers } from '../model/index.js';
+import { departedMs } from '../model/found-copies.js';
+import {
+  copiesOf,
+  dataRecord,
+  dataRecords,
+  homeName,
+  isNodeLost,
+  nodeTrouble,
+  rejoinedAs,
+  volumeUsers,
+} from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
 import type { MemberPlace } from '../model/member-nodes.js';
 import { departureRemedy, membersOn, replacementRemedy } from './member-remedy.js';
@@ -89,6 +100,30 @@ export function hasRejoined(tx: ReadTransaction, record: DataRecord): boolean {
   return isLost && rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all())) !== undefined;
 }
 
+/**
+ * Offers each older copy of volumes whose current files are out of reach, the newest first. It says when tasks have
+ * left each, so that the user can compare it with the backups.
+ */
+export function olderCopiesRemedy(tx: ReadTransaction, volumes: readonly string[]): Remedy {
+  const offers = volumes.flatMap((volume) => {
+    const record = dataRecord(tx, volume);
+    const home = record && homeName(record, tx.get('node', record.nodeId));
+    return copiesOf(tx, volume)
+      .filter(({ name, isOutdated, hostname }) => name === volume && isOutdated && hostname !== home)
+      .filter(({ nodeId }) => nodeTrouble(tx.get('node', nodeId)) === undefined)
+      .toSorted((a, b) => (departedMs(b) ?? 0) - (departedMs(a) ?? 0))
+      .map((copy) => {
+        const leftMs = departedMs(copy);
+        const time = leftMs === undefined ? '' : ` of ${minuteText(leftMs)}`;
+        const command = argv`swarmctl data assign ${withCompanions(tx, [volume]).toSorted()} --node ${copy.hostname}`;
+        const offer = remedy(`if ${copy.hostname} still has its older copy${time}, to go back to that:`, command);
+        return [commandLine(command), offer] as const;
+      });
+  });
+  // Volumes that are mounted together share a command.
+  return remedy(...new Map(offers).values());
+}
+
 function volumesRemedy(
   tx: ReadTransaction,
   volumes: readonly string[],
@@ -99,11 +134,12 @@ function volumesRemedy(
   const backedUp = volumes.filter((volume) => backupOf(volume) !== undefined);
   const sentence = backedUp.length === 1 ? 'to restore its backup:' : 'to restore their backups:';
   const restore = backedUp.length > 0 && remedy(sentence, argv`swarmctl data restore ${backedUp}`);
+  const older = olderCopiesRemedy(tx, volumes);
   if (isRemoved)
-    return remedy('if that machine still has the files, let it join again, and run', assign(volumes), restore);
+    return remedy('if that machine still has the files, let it join again, and run', assign(volumes), restore, older);
   // A restore also covers the volumes that are mounted together with the named ones.
   const covered = withCompanions(tx, backedUp);
   const others = volumes.filter((volume) => !covered.includes(volume));
   const start = `no job backs up ${listOf(others)}; this starts EMPTY unless NODE has the files:`;
-  return remedy(restore, others.length > 0 && remedy(start, assign(others)));
+  return remedy(restore, older, others.length > 0 && remedy(start, assign(others)));
 }

@@ -25,11 +25,10 @@ import {
   servicesOf,
   type VolumeUsers,
 } from '../model/index.js';
-import { departedMs } from '../model/found-copies.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
 import { memberPlaces, membersTiedTo } from '../model/member-nodes.js';
 import { additionRemedy, replacementRemedy } from './member-remedy.js';
-import { hasRejoined, remedyForNode, removalRemedy } from './node-remedy.js';
+import { hasRejoined, olderCopiesRemedy, remedyForNode, removalRemedy } from './node-remedy.js';
 import { withCompanions } from './rules.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
@@ -184,7 +183,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
-      remedy(backupAdvice(volume, backupOf(volume)), olderCopyAdvice(tx, record, home), own, accept)),
+      remedy(backupAdvice(volume, backupOf(volume)), olderCopiesRemedy(tx, [volume]), own, accept)),
   };
 }
 
@@ -201,15 +200,6 @@ function backupAdvice(volume: string, last: LastBackup | undefined): Remedy | un
 
 function restoreAdvice(volume: string): Remedy {
   return remedy('to restore its backup:', argv`swarmctl data restore ${volume}`);
-}
-
-function olderCopyAdvice(tx: ReadTransaction, { volume }: DataRecord, home: string): Remedy | undefined {
-  const [newest] = copiesOf(tx, volume)
-    .filter(({ name, isOutdated, nodeId }) => name === volume && isOutdated && !nodeTrouble(tx.get('node', nodeId)))
-    .toSorted((a, b) => (departedMs(b) ?? 0) - (departedMs(a) ?? 0));
-  if (newest === undefined || newest.hostname === home) return undefined;
-  const name = newest.hostname;
-  return remedy(`if ${name} still has its older copy, to go back to that:`, assignCommand(tx, volume, name));
 }
 
 function rejoinedTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Trouble | undefined {
@@ -246,6 +236,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   return remedy(
     state,
     restore,
+    olderCopiesRemedy(tx, [volume]),
     'this continues without a restore, and starts EMPTY unless NODE has the files:',
     assignCommand(tx, volume, 'NODE'),
   );
