@@ -2,7 +2,8 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { NAMESPACE_LABEL, taskState, TaskState } from '../../src/api/index.js';
 import { backupFindings } from '../../src/features/backups/manager/backup-findings.js';
-import { BACKUP_OF_LABEL } from '../../src/features/backups/model/index.js';
+import { BACKUP_OF_LABEL, lastBackups } from '../../src/features/backups/model/index.js';
+import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecords } from '../../src/features/data/model/index.js';
 import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
@@ -30,6 +31,8 @@ async function run(...commands: readonly string[]): Promise<void> {
 
 const create = (flags: string) => run(`service create --name shop_kv --image kv:1 ${flags}`);
 const recorded = () => dialogue.world.store.view(dataRecords).map(({ volume }) => volume);
+const homeOf = (name: string) => dialogue.world.store.view(dataRecords).find(({ volume }) => volume === name)?.hostname;
+const findings = () => dialogue.world.store.view((tx) => dataFindings(tx, 0, lastBackups(tx)));
 
 /** The host name of each slot's running task. */
 function places(): Record<string, string | undefined> {
@@ -136,4 +139,77 @@ it('names the volume of a new replica that lacks the backups of the others', asy
   expect(missing()).toEqual([]);
   expect(await dialogue.answer('service scale shop_kv=2')).toContain('gets kv-2, which no job backs up');
   expect(missing()).toEqual(['volume kv-2 gets no backups, unlike kv-1']);
+});
+
+describe('the volume of a slot that scaling has removed', () => {
+  beforeEach(() => create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} ${PER_SLOT}`));
+
+  it('is named by the command, and listed without its service until the slot is back', async () => {
+    const said = await dialogue.answer('service scale shop_kv=2');
+    expect(said).toMatch(new RegExp(`warning: kv-3 on ${homeOf('kv-3')} [^]*swarmctl service scale shop_kv=3`));
+    expect(said).not.toMatch(/kv-[12]/);
+    expect(await dialogue.answer('data ls')).toMatch(/kv-2 .*shop_kv.*\n.*kv-3 +w\d +ready, left by scaling +\d/);
+    await run('service scale shop_kv=3');
+    expect(await dialogue.answer('data ls')).not.toContain('left by');
+    expect(await dialogue.answer('service scale shop_kv=0')).not.toContain('warning');
+    expect(await dialogue.answer('data ls')).not.toContain('left by');
+  });
+
+  it('is not said to stop the service when its node is drained', async () => {
+    await dialogue.answer('service scale shop_kv=2');
+    expect(await dialogue.answer(`node drain ${homeOf('kv-3')}`)).not.toContain('cannot run');
+    expect(findings()).toMatchObject([{ code: 'data-stranded', severity: 'note' }]);
+  });
+
+  it('leaves a drained node, although each other node has a replica', async () => {
+    await dialogue.answer('service scale shop_kv=2');
+    const said = await dialogue.answer(`node drain ${homeOf('kv-3')} --move-data --yes`);
+    expect(said).toContain('can be removed');
+    expect(said).not.toMatch(/kv-3 .*shop_kv/);
+  });
+});
+
+describe('a drain with --move-data', () => {
+  it('waits for no replica whose volume it has not moved, also when it is repeated', async () => {
+    await create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} ${PER_SLOT}`);
+    const drain = `node drain ${homeOf('kv-1')} --move-data --yes --timeout 2m`;
+    await run('nodes w4', `lose ${homeOf('kv-2')}`, 'advance 1m');
+    expect(await dialogue.answer(drain)).toContain('can be removed');
+    expect(places()[1]).toBe('w4');
+    expect(await dialogue.answer(drain)).toContain('can be removed');
+    await run('lose w4', 'advance 1m');
+    expect(await dialogue.answer(drain)).toContain('do not remove node');
+  });
+
+  it.each(['--move-data --yes', ''])('advises no label that a spread service cannot have: %s', async (flags) => {
+    await create(`${OF_COMPOSE} --replicas 2 ${ONE_PER_NODE} --volume kv:/kv`);
+    const said = await dialogue.answer(`node drain ${places()[1]} ${flags}`);
+    expect(said).toContain('kv');
+    expect(said).not.toContain('=stay');
+  });
+});
+
+describe('the copy that a replica of a spread service has left', () => {
+  it.each([2, 3])('is reported after a drain with %i replicas, until one uses it again', async (replicas) => {
+    await create(`${OF_COMPOSE} --replicas ${replicas} ${ONE_PER_NODE} --volume kv:/kv`);
+    const node = places()[2];
+    const left = [{ code: 'data-left-behind', what: `service shop_kv has left kv behind on ${node}` }];
+    await run(`node drain ${node}`);
+    expect(findings()).toMatchObject(left);
+    await run(`node activate ${node}`);
+    // With a node to spare, the replica has started there, and stays.
+    expect(findings()).toMatchObject(replicas === 2 ? left : []);
+  });
+
+  it('is not reported during an update, nor after scaling, which warns of it', async () => {
+    await create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} --volume kv:/kv`);
+    await dialogue.answer('service update shop_kv --force --detach');
+    for (let step = 0; step < 40; step++) {
+      await dialogue.answer('advance 250ms');
+      expect(findings()).toEqual([]);
+    }
+    await dialogue.answer('service scale shop_kv=2');
+    await run();
+    expect(findings()).toEqual([]);
+  });
 });

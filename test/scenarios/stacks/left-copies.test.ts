@@ -137,6 +137,13 @@ describe('volumes that exist without a record', () => {
   });
 });
 
+it('names the volume of each slot that a deployment removes', async () => {
+  const { deploy } = await start();
+  await deploy(spread(3, PER_SLOT));
+  const said = await deploy(spread(1, PER_SLOT));
+  expect(said.match(/warning: shop_kv-\d/g)).toEqual(['warning: shop_kv-2', 'warning: shop_kv-3']);
+});
+
 describe('a spread service with one name for its volumes', () => {
   it.each(['service scale', 'stack deploy'])('names the copy that %s leaves, and returns to it', async (way) => {
     const { swarm, deploy, run, places } = await start();

@@ -1,6 +1,7 @@
 import type { MoveDataResponse } from '../../../api/index.js';
 import { Code, isSwarmError, listOf, SwarmError, within } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
+import { movedReplicas } from '../../../features/data/client/moved-replicas.js';
 import {
   listVolumes,
   moveVolumes,
@@ -8,6 +9,7 @@ import {
   UNLESS_SWITCHED,
   type MoveEvent,
 } from '../../../features/data/client/volumes.js';
+import type { FollowOptions } from '../../../features/deployments/client/follow-service.js';
 import { asStep, followAsStep, type ShowStep } from '../as-step.js';
 import { readVolumeNames } from '../names.js';
 import { copyProgress, roundedTime } from '../render/copy-progress.js';
@@ -16,7 +18,7 @@ import type { Session } from '../session.js';
 type MoveRequest = Parameters<typeof moveVolumes>[1];
 
 /**
- * Runs one move, and waits for its tasks. Returns the ids of their services.
+ * Runs one move, and waits for its tasks.
  * @param isResult whether the move is all that the command does. Otherwise, its summary is a detail.
  */
 export async function moveAndShow(
@@ -24,7 +26,7 @@ export async function moveAndShow(
   request: MoveRequest,
   nodeName: string,
   { detach = false, isResult = false } = {},
-): Promise<readonly string[]> {
+): Promise<void> {
   const { report } = session;
   const label = listOf((request.volumes ?? []).map(await readVolumeNames(session)));
   const moving = asStep(session, { label, done: `moved to ${nodeName}`, prefix: '' }, (show) =>
@@ -41,10 +43,12 @@ export async function moveAndShow(
     report.warn(`the replaced files are kept in volume ${aside} on ${nodeName}: see swarmctl data ls`);
   const places = moved.volumes.map((volume) => `${volume} is on ${nodeName}`);
   for (const serviceId of detach ? [] : moved.serviceIds) {
-    await followAsStep(session, serviceId, { aim: 'restart' }, { isMinor: true }).catch((error: unknown) => {
-      report.explain({ standing: places });
-      throw error;
-    });
+    await followAsStep(session, serviceId, restartAfterMove(moved.volumes), { isMinor: true }).catch(
+      (error: unknown) => {
+        report.explain({ standing: places });
+        throw error;
+      },
+    );
   }
   const outage = await outageLines(session, moved, detach ? undefined : switchedMs);
   if (isResult) {
@@ -52,7 +56,11 @@ export async function moveAndShow(
     await session.print(places.join('\n'));
     await session.report.notes(outage);
   } else await report.detail(...places, ...outage);
-  return moved.serviceIds;
+}
+
+/** How to wait for the tasks that a move of the volumes has restarted. */
+export function restartAfterMove(volumes: readonly string[]): FollowOptions {
+  return { aim: 'restart', partOf: (view) => movedReplicas(view, volumes) };
 }
 
 async function placesAfterTimeout(session: Session, { volumes = [], nodeId }: MoveRequest): Promise<string[]> {

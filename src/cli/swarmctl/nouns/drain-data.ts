@@ -1,5 +1,6 @@
 import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, listOf, refusal } from '../../../base/index.js';
+import { recordedVolumes, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
 import {
   previewsAdvice,
@@ -11,7 +12,7 @@ import { followAsStep } from '../as-step.js';
 import { confirm } from '../confirm.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
-import { moveAndShow } from './data-move.js';
+import { moveAndShow, restartAfterMove } from './data-move.js';
 import { removalSteps } from './removal-steps.js';
 
 const COLUMNS = [
@@ -41,26 +42,26 @@ export async function drainWithData(
   const node = await resolveNode(session, given);
   const targetIds = await Promise.all((flags.to ?? []).map(async (to) => (await resolveReadyNode(session, to)).id));
   if (targetIds.includes(node.id)) throw new UsageError(`--to: name another node than ${given}, which is drained`);
-  const { unrecorded, previews } = await volumesToDrain(session, node);
+  const { previews, ...onNode } = await volumesToDrain(session, node);
   const { moves, movedServiceIds } = await session.data
     .planDrain({ nodeId: node.id, targetIds, stayingVolumes: [...previews.volumes] }, session.stream)
     .catch(explainOlderLeader('move the volumes of a node in a drain'));
-  await showPlan(session, node, moves, unrecorded);
+  await showPlan(session, node, moves, onNode);
   await notePreviews(session, node, previews);
   if (flags.plan === true) return;
   if (moves.length > 0 && flags.yes !== true) await confirm(session, `Move these volumes, and drain ${given}?`);
+  const movedEarlier = (await recordedVolumes(session))
+    .filter(({ earlierHostnames }) => earlierHostnames.includes(node.description?.hostname ?? ''))
+    .map(({ name }) => name);
   let isMoving = true;
   try {
-    const followed = new Set<string>();
-    for (const { volumes, nodeId, hostname } of moves) {
-      for (const id of await moveAndShow(session, { volumes, nodeId }, hostname)) followed.add(id);
-    }
+    for (const { volumes, nodeId, hostname } of moves) await moveAndShow(session, { volumes, nodeId }, hostname);
     isMoving = false;
     await checkNothingLeft(session, node);
     await drain();
     await checkNothingLeft(session, node);
     // Until a service has run on its copy, the old node's files may still be needed.
-    for (const id of movedServiceIds) if (!followed.has(id)) await followAsStep(session, id, { aim: 'restart' });
+    for (const id of movedServiceIds) await followAsStep(session, id, restartAfterMove(movedEarlier));
   } catch (error) {
     // The same plan would be refused again. Other failures, such as a timeout, may pass.
     const isRefused = isMoving && isSwarmError(error, Code.FAILED_PRECONDITION);
@@ -82,7 +83,7 @@ async function showPlan(
   session: Session,
   node: Node,
   moves: readonly VolumeMove[],
-  unrecorded: readonly string[],
+  onNode: NodeVolumes,
 ): Promise<void> {
   const rows = moves.map(({ volumes, sizeBytes, hostname, services }) => [
     volumes.join(', '),
@@ -92,7 +93,7 @@ async function showPlan(
   ]);
   if (rows.length === 0) await session.report.note(`node ${shownNodeName(node)} has no volumes to move`);
   else await session.print(session.table(COLUMNS, rows));
-  if (unrecorded.length > 0) session.report.warn(untrackedText(unrecorded));
+  if (onNode.unrecorded.length > 0) session.report.warn(untrackedText(onNode));
   const stuck = moves.filter(({ nodeId }) => nodeId === '');
   for (const { volumes, refusals } of stuck) {
     const reasons = refusals.length > 0 ? refusals : ['the swarm has no other node: add one with swarmctl node add'];
@@ -103,14 +104,23 @@ async function showPlan(
 }
 
 async function checkNothingLeft(session: Session, node: Node): Promise<void> {
-  const { recorded, unrecorded } = await volumesToDrain(session, node);
+  const onNode = await volumesToDrain(session, node);
+  const { recorded, unrecorded } = onNode;
   const name = shownNodeName(node);
   if (recorded.length > 0) throw refusal(`node ${name} still has ${listOf(recorded.map((volume) => volume.name))}`);
   if (unrecorded.length === 0) return;
   const command = commandLine(argv`swarmctl node drain ${name} --wait`);
-  throw refusal(`${untrackedText(unrecorded)}. If you do not need those files, run ${command}`);
+  throw refusal(`${untrackedText(onNode)}. If you do not need those files, run ${command}`);
 }
 
-function untrackedText(volumes: readonly string[]): string {
-  return `${listOf(volumes, Infinity)} cannot be moved, because the swarm only moves the volumes of services with the label ${DATA_LABEL}=stay: add that label`;
+function untrackedText({ unrecorded, spread }: NodeVolumes): string {
+  const ofSpread = unrecorded.filter((volume) => spread.includes(volume));
+  const unlabelled = unrecorded.filter((volume) => !spread.includes(volume));
+  const texts = [
+    unlabelled.length > 0 &&
+      `${listOf(unlabelled, Infinity)} cannot be moved, because the swarm only moves the volumes of services with the label ${DATA_LABEL}=stay: add that label`,
+    ofSpread.length > 0 &&
+      `${listOf(ofSpread, Infinity)} cannot be moved, because each node of a spread service has its own copy: save this node's files with swarmctl task cp`,
+  ];
+  return texts.filter((text) => text !== false).join('. ');
 }

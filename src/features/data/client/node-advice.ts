@@ -103,12 +103,11 @@ function remediesOf({ steps }: MemberAdvice): NodeAdvice['remedies'] {
   }));
 }
 
-function unrecordedLines({ node, unrecorded }: NodeVolumes): readonly string[] {
+function unrecordedLines({ node, unrecorded, spread }: NodeVolumes): readonly string[] {
   if (unrecorded.length === 0) return [];
-  return [
-    `warning: tasks start elsewhere without the files of ${listOf(unrecorded, Infinity)}, which stay on ${shownNodeName(node)}; ` +
-      `the label ${DATA_LABEL}=stay keeps a service with its volumes`,
-  ];
+  const warning = `warning: tasks start elsewhere without the files of ${listOf(unrecorded, Infinity)}, which stay on ${shownNodeName(node)}`;
+  if (unrecorded.every((volume) => spread.includes(volume))) return [warning];
+  return [`${warning}; the label ${DATA_LABEL}=stay keeps a service with its volumes`];
 }
 
 function withServices({ name, services }: DataVolume): string {

@@ -11,7 +11,9 @@ import {
   type DataRecord,
   type PlanDrainRequest,
   type PlanDrainResponse,
+  type Service,
   type Task,
+  type TaskSpec,
   type VolumeMove,
   type VolumeReport,
 } from '../../../api/index.js';
@@ -19,7 +21,7 @@ import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from 
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { dataRecords, isMoving, nodeTrouble, servicesOf } from '../model/index.js';
+import { dataRecords, isMoving, isOfRemovedSlot, mountsVolume, nodeTrouble, servicesOf } from '../model/index.js';
 import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkImages } from './move-images.js';
@@ -87,10 +89,16 @@ class DrainPlan {
   async add(sources: readonly Source[]): Promise<void> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
-    const services = store.view((tx) => servicesTiedTo(tx, volumes).filter(isDeclared).map(nameOf).sort());
+    const tied = store.view((tx) => servicesTiedTo(tx, volumes).filter(isDeclared));
+    const services = store.view((tx) =>
+      tied
+        .filter((service) => !hasNoSlotFor(tx, service, volumes))
+        .map(nameOf)
+        .sort(),
+    );
     const move = { ...create(VolumeMoveSchema, { volumes, services }), sizeBytes: sizeOf(sources) };
     const refusals = new Set<string>();
-    for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, move))) {
+    for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, tied.map(nameOf)))) {
       try {
         await this.#reserve(sources, nodeId, hostname);
         this.moves.push({ ...move, nodeId, hostname });
@@ -107,7 +115,7 @@ class DrainPlan {
    * The possible target nodes, the best first. Nodes with few replicas of the same services are preferred, then nodes
    * with few volumes, and then nodes with few tasks.
    */
-  #candidates(tx: ReadTransaction, { services }: VolumeMove) {
+  #candidates(tx: ReadTransaction, services: readonly string[]) {
     const { nodeId: sourceId, targetIds } = this.request;
     const records = dataRecords(tx);
     return tx
@@ -170,15 +178,17 @@ class DrainPlan {
     // later.
     const futureTasks = servicesTiedTo(tx, volumes)
       .filter(({ id }) => !running.some(({ serviceId }) => serviceId === id))
-      .map(({ id, spec }) => ({
-        ...create(TaskSchema, { id, serviceId: id }),
-        spec: spec?.task,
-        serviceAnnotations: spec?.annotations,
+      .map((service) => ({
+        ...create(TaskSchema, { id: service.id, serviceId: service.id }),
+        // A removed slot may never return, so its volume may share a node with the other replicas.
+        spec: hasNoSlotFor(tx, service, volumes) ? withoutReplicaLimit(service.spec?.task) : service.spec?.task,
+        serviceAnnotations: service.spec?.annotations,
       }));
+    const leaving = running.filter((task) => task.nodeId !== nodeId);
     const status = create(TaskStatusSchema, { state: TaskState.ASSIGNED });
     const plannedId = ({ id }: Task): string => `${id}.planned`;
-    for (const task of [...futureTasks, ...running.filter((one) => one.nodeId !== nodeId)]) {
-      const obstacle = this.trial.obstacleOn(nodeId, withCurrentPlacement(tx, task));
+    for (const task of [...futureTasks, ...leaving]) {
+      const obstacle = this.trial.obstacleOn(nodeId, leaving.includes(task) ? withCurrentPlacement(tx, task) : task);
       if (obstacle !== undefined) {
         for (const placed of running) this.trial.remove(plannedId(placed));
         throw refusal(`service ${serviceNameOf(task)} could not run on ${nodeName(tx, nodeId)}: ${obstacle}`);
@@ -186,6 +196,16 @@ class DrainPlan {
       if (running.includes(task)) this.trial.change({ ...task, id: plannedId(task), nodeId, status });
     }
   }
+}
+
+/** Whether the service mounts the volumes only in slots that scaling down has removed. */
+function hasNoSlotFor(tx: ReadTransaction, service: Service, volumes: readonly string[]): boolean {
+  const own = volumes.filter((volume) => mountsVolume(service, volume));
+  return own.length > 0 && own.every((volume) => isOfRemovedSlot(tx, service, volume));
+}
+
+function withoutReplicaLimit(spec: TaskSpec | undefined): TaskSpec | undefined {
+  return spec?.placement === undefined ? spec : { ...spec, placement: { ...spec.placement, maxReplicas: 0n } };
 }
 
 /** Whether no node is still connecting, and no move or restore is at work on this node's volumes. */

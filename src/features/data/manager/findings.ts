@@ -4,7 +4,9 @@ import {
   isOnNode,
   isRunnable,
   nameOf,
+  statusMs,
   taskName,
+  TaskState,
   updatedMs,
   type DataRecord,
   type Finding,
@@ -13,6 +15,7 @@ import {
 } from '../../../api/index.js';
 import { argv, humanSize, listOf, remedy } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
+import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   byLastUse,
@@ -24,16 +27,21 @@ import {
   dataRecords,
   homeName,
   isAt,
+  isNodeLost,
+  isOfRemovedSlot,
   keepsImageVolumes,
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
+  nodesUsing,
   nodeTrouble,
   OVERLAP_REMEDY,
   overlapOf,
   ownVolumeAdvice,
   pinFor,
   rejoinedAs,
+  spreadRecord,
+  spreadVolumes,
   volumePatterns,
   volumeUsers,
   type VolumeUsers,
@@ -72,6 +80,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         elsewhereFinding(tx, service, tasks) ??
         unpinnedFinding(tx, service, nowMs) ??
         leftBehindFinding(tx, service, tasks) ??
+        leftSpreadCopyFinding(tx, service, tasks) ??
         overlapFinding(tx, service);
       const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
@@ -157,6 +166,41 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
     sinceMs: createdMs(last),
     event: earlier.id,
   };
+}
+
+/**
+ * Finds a node whose copy of a spread service's volume has lost its replica, as by a drain. Scaling down warns of the
+ * copies that it leaves, and a node that is down has its own finding.
+ */
+function leftSpreadCopyFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
+  const unusedCopies = spreadVolumes(service).flatMap((volume) => {
+    const used = nodesUsing(tx, volume);
+    return (spreadRecord(tx, volume)?.nodeIds ?? []).flatMap((nodeId) => (used.has(nodeId) ? [] : { volume, nodeId }));
+  });
+  if (unusedCopies.length === 0) return undefined;
+  const runnable = tasks.filter(isRunnable);
+  // A replica that has no node yet, as during an update, returns to its copy if it can.
+  const mayReturn = runnable.length === 0 || !runnable.every(isOnNode);
+  for (const last of byLastUse(tasks).filter(({ desiredState }) => desiredState < TaskState.REMOVE)) {
+    const volumes = unusedCopies.filter(({ nodeId }) => nodeId === last.nodeId).map(({ volume }) => volume);
+    const trouble = nodeTrouble(tx.get('node', last.nodeId));
+    if (volumes.length === 0 || isNodeLost(tx, last.nodeId) || (mayReturn && trouble !== 'drained')) continue;
+    const from = nodeName(tx, last.nodeId);
+    return {
+      severity: 'warning',
+      code: 'data-left-behind',
+      what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
+      why: `each node of a spread service has its own copy, and no replica runs on ${from} any more`,
+      ...remedy(
+        mayReturn && remedy('to let a replica return to it:', argv`swarmctl node activate ${from}`),
+        `if you need those files, copy them out of the volume on ${from}`,
+        `if they are only a cache, give the service the label ${DATA_KEEP_LABEL}=false`,
+      ),
+      sinceMs: statusMs(last),
+      event: last.id,
+    };
+  }
+  return undefined;
 }
 
 /** Whether the node has a copy of the volume that is not its home, and that no command has left there. */
@@ -270,14 +314,14 @@ function strandedFindings(
     if (rejoinedAs(first, node, () => tx.find('node', by.all())) !== undefined) return [];
     const home = homeName(first, node);
     const volumes = own.map(({ volume }) => volume);
-    const isNeeded = volumes.some((volume) => users.declaring(volume).length > 0);
+    const services = volumes.flatMap((volume) =>
+      users.declaring(volume).filter((service) => !isOfRemovedSlot(tx, service, volume)),
+    );
+    const isNeeded = services.length > 0;
     // Tasks that wait for a drained node get a warning at once. Their wait cannot end by itself, and the service's own
     // finding comes only after some seconds.
     const stopsTasks =
-      trouble === 'drained' &&
-      volumes.some((volume) =>
-        users.declaring(volume).some(({ id }) => tx.find('task', by.service(id)).some(isRunnable)),
-      );
+      trouble === 'drained' && services.some(({ id }) => tx.find('task', by.service(id)).some(isRunnable));
     return {
       id: strandedFindingId(nodeId),
       severity: stopsTasks ? 'warning' : 'note',

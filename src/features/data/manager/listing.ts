@@ -9,7 +9,16 @@ import {
   type ListDataRequest,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { checkOf, dataRecords, homeName, nodeTrouble, ownerOf, volumeUsers, type VolumeUsers } from '../model/index.js';
+import {
+  checkOf,
+  dataRecords,
+  homeName,
+  isOfRemovedSlot,
+  nodeTrouble,
+  ownerOf,
+  volumeUsers,
+  type VolumeUsers,
+} from '../model/index.js';
 import type { LastBackup } from '../model/last-backup.js';
 import type { DataDeps } from './deps.js';
 import { leftDatabase } from './left-databases.js';
@@ -62,14 +71,17 @@ function listed(
   const copying = record.copyingTo && !record.movingTo ? [`copying to ${nodeName(tx, record.copyingTo)}`] : [];
   const pending = leftovers.map((id) => `clean-up pending on ${nodeName(tx, id)}`);
   const left = leftDatabase(tx, record, users);
-  const unused = left === undefined ? [] : [`left by ${left.service}`];
+  const declaring = users.declaring(volume);
+  const services = declaring.filter((service) => !isOfRemovedSlot(tx, service, volume));
+  const leaver = left?.service ?? (services.length < declaring.length ? 'scaling' : undefined);
+  const unused = leaver === undefined ? [] : [`left by ${leaver}`];
   return create(DataVolumeSchema, {
     name: volume,
     nodeId,
     hostname: homeName(record, tx.get('node', nodeId)),
     state: [...(obstacles.length === 0 ? ['ready'] : obstacles), ...copying, ...pending, ...unused].join(', '),
     isUnavailable: obstacles.length > 0,
-    services: users.declaring(volume).map(nameOf).sort(),
+    services: services.map(nameOf).sort(),
     stack: ownerOf(volume, record, users) ?? '',
     ...(left && { left }),
     earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),

@@ -1,5 +1,6 @@
 import { TaskState, type Service, type Task } from '../../../api/index.js';
-import { isPerSlot, volumeInSlot, volumePatterns } from './local-volumes.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
+import { isPerSlot, mountsVolume, volumeInSlot, volumePatterns } from './local-volumes.js';
 
 /** The most slots whose volumes are listed. The number of replicas itself has no limit. */
 const SLOTS_MAX = 1_000;
@@ -26,4 +27,16 @@ export function volumesOfPattern(pattern: string, { spec }: Service, tasks: read
 /** The local volumes that the service's replicas mount. */
 export function volumesOfService(service: Service, tasks: readonly Task[]): readonly string[] {
   return volumePatterns(service).flatMap((pattern) => volumesOfPattern(pattern, service, tasks));
+}
+
+/**
+ * Whether the volume is that of a slot which scaling down has removed from the service. A service without any replica
+ * counts as stopped, and keeps all its volumes.
+ */
+export function isOfRemovedSlot(tx: ReadTransaction, service: Service, volume: string): boolean {
+  const mode = service.spec?.mode;
+  const replicas = mode?.case === 'replicated' ? Number(mode.value.replicas) : 0;
+  if (replicas === 0 || replicas > SLOTS_MAX || !volumePatterns(service).some(isPerSlot)) return false;
+  if (!mountsVolume(service, volume)) return false;
+  return !volumesOfService(service, tx.find('task', by.service(service.id))).includes(volume);
 }

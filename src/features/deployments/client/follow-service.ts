@@ -26,6 +26,8 @@ export interface FollowOptions {
    * A further condition, called with the tasks at each poll. While it returns false, the wait continues. It may throw.
    */
   readonly isSteady?: (tasks: readonly Task[]) => boolean;
+  /** Returns the part of the service to wait for. Default: all of it. */
+  readonly partOf?: (view: ServiceView) => ServiceView;
   /** Returns further reasons to report: what running tasks are waiting for, where their status does not say so. */
   readonly waitsOf?: (tasks: readonly Task[]) => Promise<readonly string[]>;
 }
@@ -49,7 +51,8 @@ export async function awaitService(
   let hidden: HiddenValues | undefined;
   while (true) {
     const polledMs = clock.monotonicMs();
-    const view = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
+    const whole = await pollBy(connection, deadlineMs, (limited) => readViewWithRetries(limited, serviceId));
+    const view = options.partOf?.(whole) ?? whole;
     const judged = withVersion(judgeProgress(view, options.aim), view.service);
     const waits = (await options.waitsOf?.(view.tasks)) ?? [];
     const hiddenValues = (hidden ??= new HiddenValues(stackOf(view.service.spec)));

@@ -25,7 +25,7 @@ export async function volumesToDrain(
 ): Promise<NodeVolumes & { readonly previews: DrainedPreviews }> {
   if (await leaderLacks(connection, SINCE_0_15))
     return { ...(await volumesOn(connection, node)), previews: { names: [], volumes: [] } };
-  const [{ recorded, unrecorded }, previews, { tasks }] = await Promise.all([
+  const [{ recorded, unrecorded, spread }, previews, { tasks }] = await Promise.all([
     volumesOn(connection, node),
     readPreviews(connection),
     connection.control.listTasks({ filters: { nodeIds: [node.id] } }, connection.call),
@@ -36,6 +36,7 @@ export async function volumesToDrain(
     node,
     recorded: recorded.filter((volume) => !staying.includes(volume)),
     unrecorded: unrecorded.filter((volume) => !previews.has(prefixOf(volume) ?? '')),
+    spread,
     previews: {
       names: [...new Set([...previewsAmong(tasks), ...staying.map(ownerOf)])].sort(),
       volumes: staying.map(({ name }) => name),

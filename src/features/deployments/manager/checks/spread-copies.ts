@@ -115,6 +115,6 @@ function placedTasks(tasks: Change['facts']['tasks'], { id }: Service) {
   return tasks.filter((task) => task.serviceId === id && isOnNode(task) && isRunnable(task));
 }
 
-function replicasOf({ spec }: Service): number {
+export function replicasOf({ spec }: Service): number {
   return spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
 }

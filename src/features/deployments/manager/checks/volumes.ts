@@ -8,6 +8,7 @@ import {
 } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 import { leftVolumes, unusedKeptVolumes } from './left-volumes.js';
+import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
 
 /**
@@ -19,7 +20,14 @@ export function changedVolumes(change: Change): readonly Problem[] {
     old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
   );
   const left = abandonedDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
-  return [...switches, ...left, ...leftVolumes(change), ...unusedKeptVolumes(change), ...changedCopies(change)];
+  return [
+    ...switches,
+    ...left,
+    ...leftVolumes(change),
+    ...unusedKeptVolumes(change),
+    ...changedCopies(change),
+    ...volumesOfRemovedSlots(change),
+  ];
 }
 
 /** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */
