@@ -201,15 +201,16 @@ describe('the copy that a replica of a spread service has left', () => {
     expect(findings()).toMatchObject(replicas === 2 ? left : []);
   });
 
-  it('is not reported during an update, nor after scaling, which warns of it', async () => {
+  it.each([
+    ['an update', 'service update shop_kv --force'],
+    ['a stop', 'stack stop shop'],
+    ['scaling, which warns of it', 'service scale shop_kv=2'],
+  ])('is not reported during %s', async (_, command) => {
     await create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} --volume kv:/kv`);
-    await dialogue.answer('service update shop_kv --force --detach');
+    expect(await dialogue.answer(`${command} --detach`)).not.toMatch(/swarmctl: (?!warning)/);
     for (let step = 0; step < 40; step++) {
-      await dialogue.answer('advance 250ms');
       expect(findings()).toEqual([]);
+      await dialogue.answer('advance 250ms');
     }
-    await dialogue.answer('service scale shop_kv=2');
-    await run();
-    expect(findings()).toEqual([]);
   });
 });
