@@ -104,6 +104,21 @@ describe('the findings of backups', () => {
     expect(heard).toEqual(['firing backup:files-backup', 'cleared backup:files-backup']);
   });
 
+  it('report no failure of a run that began before the last good one', async () => {
+    const { cluster, scripts, run, after } = await swarm();
+    await run('data backup files --secret keys --schedule @yearly');
+    const slowFailure = { ...failing('unreachable'), runMs: 90_000 };
+    scripts['backup'] = slowFailure;
+    await run('data backup files --detach');
+    await cluster.step(10_000);
+    scripts['backup'] = GOOD;
+    expect(await run('data backup files')).toMatchObject({ code: 0 });
+    // The older run keeps its wrong settings when it tries again.
+    scripts['backup'] = slowFailure;
+    expect(await after(7)).toEqual([]);
+    expect((await run('data ls')).out).not.toContain('failed');
+  });
+
   it('report a backup whose node is down, until it has run', async () => {
     const { cluster, worker, run, after } = await swarm();
     await run(SCHEDULE);

@@ -58,7 +58,10 @@ export function backupsBy(
     .filter(({ spec }) => volumeMountsOf(spec?.task).some(({ source }) => source === volume))
     .flatMap((run) => endOf(tx, run) ?? []);
   const succeeded = newest([...runs.filter(({ hasSucceeded }) => hasSucceeded), ...recorded(tx, job)]);
-  const laterFailures = runs.filter((run) => !run.hasSucceeded && run.endedMs > (succeeded?.endedMs ?? 0));
+  // Runs may overlap. One with wrong settings can still be trying when a later one, with the correction, has succeeded.
+  const isLater = ({ startedMs, endedMs }: EndedBackup): boolean =>
+    succeeded === undefined || (startedMs >= succeeded.startedMs && endedMs > succeeded.endedMs);
+  const laterFailures = runs.filter((run) => !run.hasSucceeded && isLater(run));
   return { succeeded, failed: newest(laterFailures) };
 }
 
