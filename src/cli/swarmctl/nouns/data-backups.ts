@@ -4,7 +4,7 @@ import { nameOf, type TaskSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, ignoreMissing, isSwarmError, listOf, SwarmError } from '../../../base/index.js';
 import { keptNodePaths } from '../../../features/adoption/client/adopted-project.js';
 import { BackupRuns, notesOfRun, whyRunFailed, type ScriptEvent } from '../../../features/backups/client/backup.js';
-import { lockWaits } from '../../../features/backups/client/lock-waits.js';
+import { repositoryWaits } from '../../../features/backups/client/repository-waits.js';
 import { taskFrom, type RepositorySettings } from '../../../features/backups/client/repository.js';
 import { scheduleBackups } from '../../../features/backups/client/schedule.js';
 import { backupsOfStack } from '../../../features/backups/client/stack-volumes.js';
@@ -133,7 +133,7 @@ async function backUpVolume(session: Session, runs: BackupRuns, volume: string, 
   const name = (await readVolumeNames(session))(volume);
   try {
     const words = { label: `backup of ${name}`, isMinor: true };
-    await followAsStep(session, run.id, { aim: 'end', waitsOf: lockWaits(session) }, words);
+    await followAsStep(session, run.id, { aim: 'end', waitsOf: repositoryWaits(session) }, words);
   } catch (error) {
     if (!isSwarmError(error, Code.ABORTED)) throw error;
     const logs: { of: string; lines: readonly string[] }[] = [];

@@ -57,3 +57,14 @@ it('has the same failures, paths and tags in the scripts as in the code that rea
   expect([...shared, ...Object.values(TAGS)].filter((text) => !VOLUME_SH.includes(text))).toEqual([]);
   expect(SWARM_SH).toContain(`--host ${STATE_HOST} `);
 });
+
+it('says why it waits for the repository, while restic still tries', () => {
+  const work = mkdtempSync(`${tmpdir()}/repository-`);
+  onTestFinished(() => rmSync(work, { recursive: true }));
+  const script = `${readFileSync(new URL('../scripts/parts/repository.sh', import.meta.url), 'utf8')}
+    sleep() { command sleep 0.01; }
+    timeout() { echo 'Stat returned error, retrying after 1.5s: no such host' >&2; for _ in $(seq 200); do [ -s "$work/log" ] || sleep; done; }
+    create >"$work/log"; cat "$work/log"`;
+  const { stdout } = spawnSync('sh', ['-c', script], { env: { PATH: process.env['PATH'], work }, encoding: 'utf8' });
+  expect(stdout).toMatch(/^(waiting for the repository: no such host\n)+the wait for the repository is over\n$/);
+});

@@ -8,8 +8,6 @@ lock_minutes_max=720
 no_bucket='bucket does not exist|NoSuchBucket'
 refused='Access ?Denied|Access ?Key ?Id|signature|40[13] (Unauthorized|Forbidden)|response \(40[13]\)'
 
-# `is_there` is false only if the storage says that there is no repository or no bucket. Two jobs that create one
-# repository at the same moment would damage it, so in `create` each waits for its turn and looks again.
 check_mounted() {
   case $RESTIC_REPOSITORY in /*|local:*) ;; *:*) return ;; esac
   while read -r _ point type _; do
@@ -18,10 +16,26 @@ check_mounted() {
   fail unmounted
 }
 
+# Stops restic at a final answer of the storage. In `create`, whose output is no data, it also says every ten seconds
+# what restic has last failed with. client/repository-waits.ts reads these lines.
+watch_opening() {
+  ticks=0
+  until grep -Eqi "$no_bucket|$refused" "$work/said"; do
+    sleep 0.5 >/dev/null || return
+    ticks=$((ticks + 1))
+    [ -n "$is_creating" ] && [ $((ticks % 20)) = 6 ] || continue
+    said=$(tail -n 1 "$work/said" | sed 's/.*retrying after [^ ]* //')
+    : >"$work/waited"
+    echo "waiting for the repository: ${said:-it does not answer}"
+  done
+  kill "$child"
+}
+
+# False only if the storage says that there is no repository or no bucket.
 is_there() {
   : >"$work/said"
   timeout $open_seconds restic --no-lock cat config >/dev/null 2>"$work/said" & child=$!
-  (until grep -Eqi "$no_bucket|$refused" "$work/said"; do sleep 0.5 || exit; done; kill "$child") >/dev/null 2>&1 &
+  watch_opening 2>/dev/null &
   watcher=$!
   wait "$child"
   code=$?
@@ -34,14 +48,17 @@ is_there() {
   fail unreachable
 }
 
+# Two jobs that create one repository at the same moment would damage it, so each waits for its turn and looks again.
 create() {
   [ -z "$is_created" ] || return 0
-  is_created=yes
+  is_created=yes is_creating=yes
   is_there || { run sleep "${turn:-0}"; is_there; } || run timeout $open_seconds restic init || is_there ||
     fail unreachable
+  is_creating=
+  [ ! -e "$work/waited" ] || echo 'the wait for the repository is over'
 }
 
-# client/lock-waits.ts reads these lines. The first wait is short, so that a user soon learns of it.
+# client/repository-waits.ts reads these lines. The first wait is short, so that a user soon learns of it.
 locked() {
   patience=5s
   for _ in $(seq $lock_minutes_max); do
