@@ -12,7 +12,7 @@ import {
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 import { settingText } from './folder-settings.js';
 import { projectNodeIdOf, type DeployTarget } from './placement.js';
-import type { Project } from './project.js';
+import type { Mount, Project } from './project.js';
 import type { NodePath, Remarks } from './remarks.js';
 
 /** A volume that the project has had under another stack name. */
@@ -62,7 +62,8 @@ export function stepToKeep(project: Project, { record: { stack, volume, keptFor,
  * Otherwise it is a guess. Many projects have a volume `data` or a service `db`, so the guess is strict. Every volume
  * of the old stack must be unused, and must have been mounted by the same service, with the same image and at the same
  * path, as in this project. Unrelated projects also run the same databases, so the old stack must also have a volume
- * that holds no database, or be named like the project's folder.
+ * that holds no database. They run the same proxy too, so it must have had most of the project's services with volumes.
+ * Neither is asked of a stack that is named like the project's folder.
  */
 export function formerVolumesOf(
   project: Project,
@@ -71,8 +72,6 @@ export function formerVolumesOf(
 ): readonly FormerVolume[] {
   const isOfOtherStack = ({ stack, volume, keptFor }: DataRecord): boolean =>
     stack !== project.name && (volume.startsWith(`${stack}_`) || keptFor?.stack === stack);
-  const isDistinctive = ({ record }: FormerVolume): boolean =>
-    record.stack === posix.basename(directory).toLowerCase() || !holdsDatabase(record);
   const isRepeated = ({ volume, uses, keptFor }: DataRecord): boolean =>
     isUnused(volume) &&
     uses.some((use) => (keptFor === undefined ? mountsAt(project, use).length > 0 : hasSameProgram(project, use)));
@@ -86,7 +85,9 @@ export function formerVolumesOf(
   return [...Map.groupBy(records.filter(isOfOtherStack), ({ stack }) => stack)].flatMap(([stack, ofStack]) => {
     const repeated = ofStack.filter(isRepeated);
     const volumes = repeated.flatMap((record) => asFormerVolume(project, record) ?? []);
-    const isLikely = repeated.length === ofStack.length && volumes.some(isDistinctive);
+    const isDistinctive = volumes.some(({ record }) => !holdsDatabase(record)) && hadMostServices(project, ofStack);
+    const isNamesake = stack === posix.basename(directory).toLowerCase();
+    const isLikely = repeated.length === ofStack.length && (isNamesake || isDistinctive);
     return isLikely || continued.has(stack) ? volumes : [];
   });
 }
@@ -122,6 +123,19 @@ export function formerFolderVolume(
   const bound = existing.filter((volume) => bindingsOf(volume).some(isThere));
   // A volume that was bound to another directory belongs to another project.
   return sole(bound.length > 0 ? bound : existing.filter((volume) => bindingsOf(volume).length === 0));
+}
+
+/** Whether more than half of the project's services with local volumes of their own appear in these records. */
+function hadMostServices(project: Project, records: readonly DataRecord[]): boolean {
+  const known = new Set(records.flatMap(({ uses }) => uses.flatMap((use) => serviceOf(project, use) ?? [])));
+  const isOwnVolume = ({ type, source = '', read_only }: Mount): boolean => {
+    const { external, driver, driver_opts } = project.volumes?.[source] ?? {};
+    return type === 'volume' && read_only !== true && !external && (driver ?? driver_opts) === undefined;
+  };
+  const others = Object.values(project.services).filter(
+    (service) => !known.has(service) && service.volumes?.some(isOwnVolume),
+  );
+  return known.size > others.length;
 }
 
 /** Undefined for a volume that the old stack itself has replaced by another. */
