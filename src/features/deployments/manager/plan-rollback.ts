@@ -8,13 +8,14 @@ import {
   type RollbackStackRequest,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, isSwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, listOf } from '../../../base/index.js';
 import { by, type Store } from '../../../store/index.js';
 import { basisOf } from './basis.js';
 import { forecastsOf, writtenServices, type Change } from './checks/change.js';
 import { checkChange, verdictOf } from './checks/checks.js';
 import { needsForecast } from './checks/stranded.js';
 import type { PermitsOf, Rehearse } from './deps.js';
+import { PruneNeeded, RollbackRefused } from './history/stack-rollback.js';
 import { Intake } from './intake.js';
 
 interface PlanDeps {
@@ -26,13 +27,11 @@ interface PlanDeps {
 export async function planRollback(
   swarm: StoreSnapshot,
   request: RollbackStackRequest,
-  { rehearse, permitsOf }: PlanDeps,
+  deps: PlanDeps,
   signal: AbortSignal,
 ): Promise<RollbackPlan> {
-  const rehearsal = await rehearse(swarm, () => undefined);
-  rehearsal.limitTransactions();
-  const { store, context } = rehearsal;
-  const intake = new Intake({ ...context, store, permitsOf });
+  const { rehearse } = deps;
+  const { store, intake } = await copyOf(swarm, deps);
   const plan = create(RollbackPlanSchema, { basis: basisOf(request.stack, swarm) });
   try {
     const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
@@ -41,7 +40,35 @@ export async function planRollback(
     return { ...plan, volumeSwitches: outcome.value.volumeSwitches, risks, losses };
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
-    return { ...plan, obstacle: error.message };
+    const mayPruneHelp = !request.prune && error instanceof RollbackRefused && !(error instanceof PruneNeeded);
+    const inTheWay = mayPruneHelp ? await removedByPrune(swarm, request, deps, signal) : [];
+    const remedy = inTheWay.length === 0 ? '' : `: add --prune, which removes ${listOf(inTheWay)} first`;
+    return { ...plan, obstacle: error.message + remedy };
+  }
+}
+
+async function copyOf(swarm: StoreSnapshot, { rehearse, permitsOf }: PlanDeps) {
+  const rehearsal = await rehearse(swarm, () => undefined);
+  rehearsal.limitTransactions();
+  const { store, context } = rehearsal;
+  return { store, intake: new Intake({ ...context, store, permitsOf }) };
+}
+
+/** The services that the rollback would remove with `--prune`. Empty if it would be refused even so. */
+async function removedByPrune(
+  swarm: StoreSnapshot,
+  request: RollbackStackRequest,
+  deps: PlanDeps,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { intake } = await copyOf(swarm, deps);
+  try {
+    const outcome = await intake.rollBack({ ...request, prune: true, order: undefined, basis: '' }, signal);
+    const services = outcome.case === 'accepted' ? outcome.value.services : [];
+    return services.flatMap(({ name, change }) => (change === DeployedService_Change.REMOVED ? name : []));
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return [];
   }
 }
 

@@ -134,6 +134,9 @@ export class RollbackRefused extends SwarmError {
   }
 }
 
+/** A refusal whose message already advises `--prune`. */
+export class PruneNeeded extends RollbackRefused {}
+
 /** A request to roll a stack back to a revision. */
 export interface Rollback {
   readonly stack: string;
@@ -270,11 +273,8 @@ function checkNoSecondWriter(
       const otherWriter = kept.find((other) => looksRenamed(service, other, volume));
       if (otherWriter === undefined) continue;
       const remedy = `${commandLine(argv`swarmctl stack rollback ${stack} --to ${target.number} --prune`)} removes ${nameOf(otherWriter)} first`;
-      throw cannotGoBack(
-        stack,
-        target,
-        `${nameOf(service)} would write to volume ${volume} beside ${nameOf(otherWriter)}: ${remedy}`,
-      );
+      const why = `${nameOf(service)} would write to volume ${volume} beside ${nameOf(otherWriter)}: ${remedy}`;
+      throw new PruneNeeded(cannotGoBack(stack, target, why).message);
     }
   }
 }
