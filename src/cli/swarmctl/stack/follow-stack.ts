@@ -14,6 +14,7 @@ import { examineFailure, followDeployment, type Following } from '../../../featu
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
 import { lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
+import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -88,8 +89,8 @@ async function failureOf(session: Session, deployment: Deployment, view: Deploym
   const reason = view.inUsersWords(deployment, deployment.reason);
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
   const cause = state === Deployment_State.OVERTAKEN ? `the deployment was overtaken: ${reason}` : reason;
-  if ((await servicesOf(session, deployment)).length === 0)
-    return new Failure(cause, { standing: [`${stack} has been removed since`] });
+  const services = await servicesOf(session, deployment);
+  if (services.length === 0) return new Failure(cause, { standing: [`${stack} has been removed since`] });
   if (state === Deployment_State.OVERTAKEN)
     return new Failure(cause, { next: { text: 'to see what follows', command: follow } });
   const isByUrl = failedUrls(urls).length > 0;
@@ -107,11 +108,24 @@ async function failureOf(session: Session, deployment: Deployment, view: Deploym
   await session.report.detail(...whys.map((command) => `more: ${command}`));
   if (goesBack)
     return new Failure(cause, { logs, standing, next: { text: 'the swarm is rolling it back', command: follow } });
+  const ofPath = lostPathOf(deployment, services);
+  if (ofPath !== undefined) return new Failure(cause, { logs, standing, next: { text: ofPath } });
   const back = wayBackCommand(deployment);
   const command = back === undefined ? whys[0] : commandLine(back);
   const text = 'correct it and deploy again';
   const next = command === undefined ? { text } : { text: `${text}; ${back ? 'to go back' : 'to see more'}`, command };
   return new Failure(cause, { logs, standing, next });
+}
+
+/** The remedy if each service that has failed lacks a path of its node, which a rollback would need too. */
+function lostPathOf(deployment: Deployment, services: readonly Service[]): string | undefined {
+  const remedies = deployment.services
+    .filter(({ state }) => state === DeployedService_State.FAILED)
+    .map(({ serviceId, reason }) => {
+      const service = services.find(({ id }) => id === serviceId);
+      return service && lostPathRemedy(service, reason);
+    });
+  return remedies.includes(undefined) ? undefined : remedies[0];
 }
 
 /** Services that stand alike share a line. Those that are down come last. */

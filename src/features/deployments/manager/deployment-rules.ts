@@ -18,6 +18,7 @@ import {
 } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { failedWaitOf } from '../../../specs/waits.js';
+import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { ALERTS_LABEL, wantsAlerts } from '../../alerts/model/index.js';
 import { digestOf } from './history/stack-deployments.js';
@@ -164,8 +165,13 @@ function describeFailure(
   const inspect = task === undefined ? argv`swarmctl stack follow ${stack}` : argv`swarmctl service logs ${entry.name}`;
   const also = others.map((other) => other.entry.name);
   const waiting = held.map(({ subject }) => subject);
+  const error = own?.why ?? ((task && taskReason(task)) || entry.maskedReason || 'its tasks do not run');
+  const correction = remedy('see', inspect, 'then correct it and deploy again', rollbackAdvice(tx, deployment));
+  // Other services may have failed for a reason that a rollback does remove.
+  const ofPath = lostPathRemedy(service, error);
+  const fix = ofPath === undefined ? correction : remedy(ofPath, also.length > 0 && correction);
   const why = [
-    own?.why ?? ((task && taskReason(task)) || entry.maskedReason || 'its tasks do not run'),
+    error,
     also.length > 0 && `${listOf(also, NAMES_MAX)} failed too`,
     waiting.length > 0 && `${listWithVerb(waiting)} held back`,
     down.length === 0 && 'no service is down',
@@ -179,7 +185,7 @@ function describeFailure(
     subject: entry.name,
     what: down.length === 0 ? failed : `${failed}, and ${isOnlyDown ? 'is' : listWithVerb(down)} down`,
     why: joinReasons(...why),
-    ...remedy('see', inspect, 'then correct it and deploy again', rollbackAdvice(tx, deployment)),
+    ...fix,
     sinceMs: Math.min(own?.sinceMs ?? Infinity, msFromTimestamp(deployment.failedAt ?? deployment.endedAt)),
     serviceId: service.id,
     stack,

@@ -47,6 +47,7 @@ import {
 } from '../../../specs/waits.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
+import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
@@ -251,9 +252,11 @@ function pausedUpdate(facts: ServiceFacts): Problem | undefined {
     state === PAUSED || commandLine(back) !== commandLine(ownWayBack(facts.service))
       ? rollbackRemedy(facts.tx, facts.service, facts.nowMs, 'or go back:')
       : remedy('or try again:', argv`swarmctl service update --force ${name}`);
-  const fix = remedy('correct the service and update it again', other);
+  const failure = updateFailure(facts);
+  const ofPath = lostPathRemedy(facts.service, failure.why);
+  const fix = ofPath === undefined ? remedy('correct the service and update it again', other) : remedy(ofPath);
   const what = `the ${kind} of ${name} is paused`;
-  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...fix, ...updateFailure(facts) };
+  return { code: state === PAUSED ? 'update-paused' : 'rollback-paused', what, ...fix, ...failure };
 }
 
 /**
@@ -371,13 +374,14 @@ function withUpdate(cause: Cause, { tx, service, nowMs }: ServiceFacts): Cause {
   if ((state !== PAUSED && state !== UPDATING) || service.previousSpec === undefined) return cause;
   if (updateWait(service) !== undefined) return cause;
   const reason = automaticChange(service)?.reason;
+  const mayRollbackHelp = lostPathRemedy(service, cause.why) === undefined;
   return {
     ...cause,
     why: joinReasons(
       cause.why,
       `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'in progress'}`,
     ),
-    ...remedy(cause, rollbackRemedy(tx, service, nowMs, 'or go back:')),
+    ...remedy(cause, mayRollbackHelp && rollbackRemedy(tx, service, nowMs, 'or go back:')),
   };
 }
 
@@ -394,7 +398,8 @@ function causeIn(task: Task | undefined, { tx, service }: ServiceFacts): Cause {
   const inspect = hasRun ? argv`swarmctl service logs ${name}` : argv`swarmctl service ps ${name}`;
   const why = taskReason(task) || (hasEnded(task) ? 'its task ended' : 'its tasks are still starting');
   const ofData = hasEnded(task) ? undefined : dataRemedy(tx, task, lastBackups(tx));
-  const fix = ofData ?? lostNodeRemedy(tx, task) ?? remedy('see', inspect, 'then correct the service');
+  const ofTask = remedy(lostPathRemedy(service, why) ?? remedy('see', inspect, 'then correct the service'));
+  const fix = ofData ?? lostNodeRemedy(tx, task) ?? ofTask;
   const previews = previewsInTheWay(tx, task);
   if (previews === undefined) return { why, ...fix, taskId: task.id };
   return { why: joinReasons(why, previews.why), ...remedy(previews, fix), taskId: task.id };
