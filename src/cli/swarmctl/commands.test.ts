@@ -67,7 +67,7 @@ describe('the manager socket', () => {
     const { code, err } = await world.run('-s /gone.sock node ls');
     expect(code).toBe(1);
     expect(err).toMatch(
-      /^swarmctl: no manager listens at \/gone\.sock \(no such file\): .*--socket.*SWARM_SOCKET.*\n$/,
+      /^swarmctl: no manager listens at \/gone\.sock \(no such file\): .*--socket.*SWARM_SOCKET.*DIR\/swarmd\.sock.*\n$/,
     );
     world.socketProblem = { cause: 'permission denied', isDenied: true };
     expect((await world.run('node ls')).err).toMatch(

@@ -20,13 +20,18 @@ export function thisWorkstation(clock: Clock, home = dirname(dirname(SWARMD_PATH
       if (path === undefined || files.length > 0) return files;
       throw badValue('--package', path, 'name a .deb or .tar.gz of "npm run package", or a folder with such files');
     },
+    contexts,
     contextHost: async (name, signal) => {
-      if (!(await dockerContext(['ls', '--quiet'], signal)).split('\n').includes(name)) return undefined;
+      if (!(await contexts(signal)).includes(name)) return undefined;
       return dockerContext(['inspect', '--format', '{{.Endpoints.docker.Host}}', name], signal);
     },
     createContext: async (name, host, signal) =>
       void (await dockerContext(['create', name, '--docker', `host=${host}`], signal)),
   };
+}
+
+async function contexts(signal: AbortSignal): Promise<readonly string[]> {
+  return (await dockerContext(['ls', '--quiet'], signal)).split('\n');
 }
 
 async function dockerContext(args: readonly string[], signal: AbortSignal): Promise<string> {

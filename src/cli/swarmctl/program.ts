@@ -16,7 +16,7 @@ import { ProjectRefused, type DeployTools } from '../../features/compose/client/
 import { ArgumentError } from '../../features/connection.js';
 import type { Workstation } from '../../features/machines/client/machine.js';
 import { isContextName } from '../../features/machines/client/ssh-target.js';
-import { DEFAULT_SOCKET } from '../../features/manager-address.js';
+import { DEFAULT_SOCKET, otherManagerRemedy } from '../../features/manager-address.js';
 import type { BackupCrypto, ScryptCost } from '../../features/operator/manager/index.js';
 import { TimeLimit } from '../../features/time-limit.js';
 import type { ContextChannel } from '../../platform/docker-command/dial-context.js';
@@ -226,9 +226,13 @@ export class Program {
           'members of the group docker can use the docker command, where swarmd serves it with --engine-api',
       );
     }
+    // A computer without the docker command has no contexts.
+    const contexts = await this.#world
+      .openMachines?.()
+      .then((workstation) => workstation.contexts(this.#world.signal))
+      .catch(() => []);
     const remedy =
-      'start swarmd, or name its socket with --socket PATH or the environment variable SWARM_SOCKET; ' +
-      'on another machine, add --context NAME; ' +
+      `start swarmd, or ${otherManagerRemedy(contexts ?? [])}; ` +
       'a running swarmd has no control socket while it is a worker, locked or in no swarm, or has a damaged log (see docker info)';
     return new Error(`no manager listens at ${socket} (${cause}): ${remedy}`);
   }

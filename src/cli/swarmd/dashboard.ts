@@ -71,7 +71,8 @@ export async function serveDashboard(
     const own = isUnspecifiedHost(host) ? advertised || hostname() : host;
     return `${tls === undefined ? 'http' : 'https'}://${joinHostPort(own, server.port)}`;
   };
-  deps.log.info({ port: server.port }, 'the dashboard is served: swarmctl dashboard link NAME creates a login link');
+  const linkCommand = withSocket('swarmctl dashboard link NAME', flags.socket);
+  deps.log.info({ port: server.port }, `the dashboard is served: ${linkCommand} creates a login link`);
   return {
     newLink: (grant, isRoleGiven) => `${base()}${dashboard.newLink(grantFor(grant, isRoleGiven, node()))}`,
     [Symbol.asyncDispose]: async () => {

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 
+import { Code, SwarmError } from '../../../base/index.js';
 import { SSH_LABEL } from '../model/index.js';
 import { Fleet, TOKENS, type FakeMachine } from './fleet.test-helper.js';
 
@@ -51,6 +52,21 @@ describe('node add --init', () => {
     expect(await networkOptions()).toContain('encrypted');
     expect(await ok(INIT)).toContain('nothing to do');
     expect(fleet.changes).toEqual(INIT_CHANGES);
+  });
+
+  it('is followed by commands that name its context if they lack one', async () => {
+    await ok('node add root@m1 --init');
+    const refused = (): never => {
+      throw new SwarmError(Code.UNAVAILABLE, 'connection error');
+    };
+    const calls = { unary: refused, serverStream: refused, clientStream: refused, bidiStream: refused };
+    fleet.world.channel = { ...calls, close: () => undefined };
+    fleet.world.socketProblem = { cause: 'no such file', isDenied: false };
+    for (const line of ['node ls', 'node add root@m1']) {
+      const err = (await fleet.run(line)).err.replaceAll(/\s+/g, ' ');
+      expect(err).toContain('--context NAME (this computer has m1)');
+      expect(err).toContain('DIR/swarmd.sock');
+    }
   });
 
   it('names the context after the machine', async () => {

@@ -8,6 +8,7 @@ import {
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, refusal } from '../../../base/index.js';
 import { ArgumentError, type Connection, type Report } from '../../connection.js';
+import { otherManagerRemedy } from '../../manager-address.js';
 import { changeNetworkOptions } from '../../encryption/client/network-options.js';
 import { SSH_LABEL } from '../model/index.js';
 import {
@@ -74,9 +75,10 @@ async function swarmOf(
   if (context !== undefined && host === undefined) {
     throw new ArgumentError(`there is no docker context ${context}: "docker context ls" lists them; ${begin}`);
   }
-  return viewSwarm(connection, host).catch((error: unknown) => {
+  return viewSwarm(connection, host).catch(async (error: unknown) => {
     if (context !== undefined || !isSwarmError(error, Code.UNAVAILABLE)) throw error;
-    throw refusal(`no manager answers at ${socket}: name the swarm with --context NAME; ${begin}`);
+    const contexts = await workstation.contexts(connection.signal).catch(() => []);
+    throw refusal(`no manager answers at ${socket}: ${otherManagerRemedy(contexts)}; ${begin}`);
   });
 }
 

@@ -69,6 +69,7 @@ export class Fleet {
         return Object.assign(machine, { target });
       },
       packages: async (folder = 'new') => [packageNamed(`${folder}/swarmkit-ts_1_amd64.deb`)],
+      contexts: async () => ['default', ...this.contexts.keys()],
       contextHost: async (name) => this.contexts.get(name),
       createContext: async (name, host) => {
         this.contexts.set(name, host);

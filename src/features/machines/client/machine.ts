@@ -165,6 +165,8 @@ export interface Workstation {
   connect(target: SshTarget, mayAsk: boolean, signal: AbortSignal): Promise<Machine>;
   /** The packages in a file or folder. Without one, those that belong to this program. */
   packages(path: string | undefined): Promise<readonly PackageFile[]>;
+  /** The names of the docker contexts. */
+  contexts(signal: AbortSignal): Promise<readonly string[]>;
   /** The host of a docker context; undefined if there is not one of this name. */
   contextHost(name: string, signal: AbortSignal): Promise<string | undefined>;
   createContext(name: string, host: string, signal: AbortSignal): Promise<void>;
