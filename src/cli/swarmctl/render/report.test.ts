@@ -49,6 +49,14 @@ describe('in a pipe', () => {
     expect(terminal.err.match(/[✔>]/g)).toEqual(['✔', '>', '✔']);
   });
 
+  test('the time of a step does not follow a command', async () => {
+    const { terminal, report, pass } = setUp();
+    await report.step({ label: 'db', state: 'running' });
+    pass(1_000);
+    await report.step({ label: 'db', state: 'running', problem: 'it is stopped: run swarmctl stack start shop' });
+    expect(terminal.err).toBe('  > db  (1s) it is stopped: run swarmctl stack start shop\n');
+  });
+
   test('a loss is shown at once and only once, with its remedy', async () => {
     const { terminal, report } = setUp();
     const remedy = { remedy: 'to return to it', remedyCommand: 'swarmctl data restore pg --undo' };

@@ -1,6 +1,7 @@
 import { oneLine } from '../../../base/index.js';
 import { roundedTime } from './copy-progress.js';
 import { displayWidth, padded } from './text.js';
+import { hasCommand } from './wrap.js';
 
 /** A part of a command's work, such as one service of a deployment. */
 export interface Step {
@@ -48,9 +49,11 @@ export function stepLine(step: TimedStep, all: readonly Step[], nowMs: number): 
     Math.max(...all.map(({ label, isMinor }) => (isMinor ? 0 : displayWidth(label)))),
   );
   const elapsedMs = (step.endMs ?? nowMs) - (step.startMs ?? Infinity);
-  const time = elapsedMs < 1_000 ? '' : ` (${roundedTime(elapsedMs).replace(/\.\ds/, 's')})`;
+  const time = elapsedMs < 1_000 ? '' : `(${roundedTime(elapsedMs).replace(/\.\ds/, 's')})`;
   const text = oneLine([step.detail, step.problem].filter(Boolean).join(': ')) || step.state;
-  return `  ${MARKS[step.state]} ${padded(oneLine(step.label), width)}  ${text}${time}`;
+  // After a command, the time would be copied with it.
+  const parts = hasCommand(text) ? [time, text] : [text, time];
+  return `  ${MARKS[step.state]} ${padded(oneLine(step.label), width)}  ${parts.filter(Boolean).join(' ')}`;
 }
 
 /** A line for each step. If there are too many, those that need attention come first, and the rest is counted. */

@@ -16,6 +16,13 @@ const TWO_PARTS = new RegExp(
   String.raw`^(\S.{40,}(?<!"[\w.-]+):) (?!${VALUE})((?:[^:']|: ${VALUE}|(?<="[\w.-]+): ){20,})$`,
 );
 
+const COMMAND = new RegExp(`(?:${PROGRAM})${ARGUMENT}`);
+
+/** Whether the text has a command that the user may copy. */
+export function hasCommand(text: string): boolean {
+  return COMMAND.test(text);
+}
+
 /** Like {@link wrap}. If the line does not fit, a remedy at its end begins a line of its own. */
 export function wrapSentence(line: string, width: number): readonly string[] {
   const [, statement, remedy] = TWO_PARTS.exec(line) ?? [];
