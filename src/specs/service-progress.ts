@@ -172,11 +172,16 @@ function slotsOf({ service, tasks, nodes }: ServiceView, dirty: (task: Task) => 
 function lastFailure(newestFirst: readonly Task[], nodes: readonly Node[]): Task | undefined {
   const wasStopped = (task: Task): boolean =>
     !isRunnable(task) && taskState(task) >= TaskState.RUNNING && !hasFailed(task) && !isComplete(task);
-  const last = newestFirst.find((task) => hasFailed(task) || wasStopped(task));
+  // While the replica has a new task, the store's versions tell how the one before it has ended, even if the clock was
+  // set back. Without one, a late report about an older task must not hide the failure that was the replica's last.
+  const versionOf = ({ meta }: Task): number => Number(meta?.version?.index ?? 0n);
+  const hasSuccessor = newestFirst.some(isLive);
+  const ordered = hasSuccessor ? newestFirst.toSorted((a, b) => versionOf(b) - versionOf(a)) : newestFirst;
+  const last = ordered.find((task) => hasFailed(task) || wasStopped(task));
   if (last === undefined || !hasFailed(last)) return undefined;
   const node = nodes.find(({ id }) => id === last.nodeId);
   const isLost = last.nodeId !== '' && (node === undefined || isDown(node));
-  return isLost && newestFirst.some(isLive) ? undefined : last;
+  return isLost && hasSuccessor ? undefined : last;
 }
 
 function headlineOf(

@@ -23,11 +23,9 @@ const DAY_MS = 86_400_000;
 /**
  * Dialogues whose output depends on the wall clock: a delay printed as a time of day, and windows that clock changes
  * reset. Those about automation print ages and times. A rollback that replaces nothing monitors the tasks that seem
- * newer than its start. A new leader takes what is left of a restart delay from the wall clock. Progress tells
- * an earlier failure from a current one by the times at which the tasks were created.
+ * newer than its start. A new leader takes what is left of a restart delay from the wall clock.
  */
 const TIMELY = new Set([
-  'data_slots.txt',
   'leader_changes_held.txt',
   'order_chain.txt',
   'order_third.txt',
