@@ -1,8 +1,9 @@
-import { PlannedStep_Action, risksOf, warningInLine, type NodeVerdict, type StackPlan } from '../../../api/index.js';
-import { counted, listOf, oneLine, printable } from '../../../base/index.js';
+import { PlannedStep_Action, risksOf, warningInLine, type StackPlan } from '../../../api/index.js';
+import { counted, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
 import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
 import { refusalOf } from '../../../features/deployments/manager/index.js';
+import { refusalLines } from '../../../features/explain/manager/index.js';
 import { deployPlanJson } from '../pages/plan-json.js';
 import type { Session } from '../session.js';
 import { deniedFailure } from './denials.js';
@@ -10,9 +11,6 @@ import { briefWarnings, nodeWaitWarnings, planSummary } from './plan-summary.js'
 
 /** What changes from one deployment to the next while the project keeps its shape. */
 const DAILY_TOPICS = ['image', 'variables', 'files'];
-
-/** The most reasons that are shown for a task that finds no node. */
-const REFUSALS_MAX = 10;
 
 interface PlanRemarks {
   /** Warnings and notes. Those of the docker command repeat some warnings of the plan. */
@@ -70,14 +68,5 @@ function warningsOf(step: ShownStep): readonly string[] {
   const errors = (plan?.slots ?? []).flatMap(({ start }) => start?.error || []);
   if (plan === undefined || errors.length === 0 || plan.awaitedNode !== '') return warnings;
   const unplaced = `${counted(errors.length, 'task')} of ${name} cannot be scheduled: ${errors[0]}`;
-  return [...warnings, [unplaced, ...refusalLines(plan.refusals)].map(printable).join('\n')];
-}
-
-/** Why the nodes cannot take a task. Those with the same reason share a line. */
-function refusalLines(refusals: readonly NodeVerdict[]): readonly string[] {
-  const lines = [...Map.groupBy(refusals, ({ reason }) => reason)].map(
-    ([reason, alike]) => `  ${listOf(alike.map(({ hostname, nodeId }) => hostname || nodeId))}: ${reason}`,
-  );
-  const more = lines.length > REFUSALS_MAX ? [`  and ${counted(lines.length - REFUSALS_MAX, 'more reason')}`] : [];
-  return [...lines.slice(0, REFUSALS_MAX), ...more];
+  return [...warnings, [unplaced, ...refusalLines(plan)].map(printable).join('\n')];
 }

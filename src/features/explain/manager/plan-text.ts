@@ -1,13 +1,16 @@
 import { HIDDEN, type PlannedSlot, type PlanServiceResponse } from '../../../api/index.js';
-import { printable } from '../../../base/index.js';
+import { counted, listOf, printable } from '../../../base/index.js';
 import { stopsLast } from '../../../specs/update-order.js';
 import type { Change } from './changes.js';
 import type { ShownPlan } from './shown-plan.js';
 
 const SIGNS = { added: '+', changed: '~', removed: '-' } as const;
 
-/** Maximum number of slots and nodes that the text lists. It only counts the rest. */
+/** Maximum number of slots that the text lists. It only counts the rest. */
 const SHOWN_MAX = 20;
+
+/** The most reasons that are shown for a task that finds no node. */
+const REFUSALS_MAX = 10;
 
 /** A plan as text for people, line by line. */
 export function planText(plan: ShownPlan): string {
@@ -59,10 +62,11 @@ function countLines({ slots, kept, order, awaitedNode }: PlanServiceResponse): r
   ];
 }
 
-/** Why each node cannot take the tasks that find none. */
-function refusalLines({ refusals }: PlanServiceResponse): readonly string[] {
-  const lines = refusals
-    .slice(0, SHOWN_MAX)
-    .map(({ hostname, nodeId, reason }) => `  ${hostname || nodeId}: ${reason}`);
-  return refusals.length > SHOWN_MAX ? [...lines, `  … and ${refusals.length - SHOWN_MAX} more nodes`] : lines;
+/** Why the nodes cannot take the tasks that find none. Those with the same reason share a line. */
+export function refusalLines({ refusals }: Pick<PlanServiceResponse, 'refusals'>): readonly string[] {
+  const lines = [...Map.groupBy(refusals, ({ reason }) => reason)].map(
+    ([reason, alike]) => `  ${listOf(alike.map(({ hostname, nodeId }) => hostname || nodeId))}: ${reason}`,
+  );
+  const more = lines.length > REFUSALS_MAX ? [`  and ${counted(lines.length - REFUSALS_MAX, 'more reason')}`] : [];
+  return [...lines.slice(0, REFUSALS_MAX), ...more];
 }
