@@ -1,4 +1,4 @@
-import { create, DeclaredStackSchema, Deployment_State, shownNodeName, STOCK_OR_OLDER } from '../api/index.js';
+import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName, STOCK_OR_OLDER } from '../api/index.js';
 import {
   Code,
   errorText,
@@ -104,6 +104,7 @@ export class SwarmClient implements Client {
     this.#writer = {
       clock,
       note,
+      notice: (notice) => note(noticeLine(notice)),
       command: swarmctlFor(this.#manager),
       byteProgress: (what) => transferLines(clock, what, note),
       nodeNames: async () => {
@@ -278,8 +279,8 @@ export class SwarmClient implements Client {
     }).catch((error: unknown) => {
       throw clientErrorOf(error, seen);
     });
-    const notes = [await conflictNotes(connection, seen.stack), await readLeftDatabaseNotes(connection, seen)];
-    for (const text of notes.flat()) await this.#writer.note(oneLine(text));
+    const conflicts = (await conflictNotes(connection, seen.stack)).map(noticeLine);
+    for (const text of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))]) await this.#writer.note(oneLine(text));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
     const { failedTasks } = await examineFailure(connection, ended);

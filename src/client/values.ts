@@ -1,14 +1,5 @@
 // Turns the swarm's messages into the plain values of types.ts.
-import {
-  DeployedService_State,
-  Deployment_State,
-  nameOf,
-  PlannedStep_Action,
-  PlannedStep_Kind,
-  type Deployment as DeploymentRecord,
-  type Finding as ListedFinding,
-  type StackPlan,
-} from '../api/index.js';
+import { DeployedService_State, Deployment_State, nameOf, noticeLine, PlannedStep_Action, PlannedStep_Kind, type Deployment as DeploymentRecord, type Finding as ListedFinding, type Notice, type StackPlan } from '../api/index.js';
 import { Code, errorText, isSwarmError } from '../base/index.js';
 import { ProjectRefused } from '../features/compose/client/deps.js';
 import type { PlannedRollback } from '../features/deployments/client/index.js';
@@ -42,7 +33,7 @@ const ERROR_CODES: Partial<Record<Code, ErrorCode>> = {
 };
 
 /** Throws if the leader would refuse the plan. */
-export function planOf(plan: StackPlan, messages: readonly string[], view: PlanView = {}): Plan {
+export function planOf(plan: StackPlan, messages: readonly Notice[], view: PlanView = {}): Plan {
   const steps = shownSteps(plan, view);
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
@@ -54,7 +45,7 @@ export function planOf(plan: StackPlan, messages: readonly string[], view: PlanV
       action: PlannedStep_Action[action].toLowerCase() as PlanStep['action'],
     })),
     warnings: [
-      ...new Set([...warnings, ...steps.flatMap(({ losses }) => losses.map(({ text }) => text)), ...messages]),
+      ...new Set([...warnings, ...steps.flatMap(({ losses }) => losses.map(({ text }) => text)), ...messages.map(noticeLine)]),
     ],
     text: deployPlanText(steps, view.spared, view.files),
   };

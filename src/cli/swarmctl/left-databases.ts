@@ -1,3 +1,4 @@
+import { noticeInLine, type Notice } from '../../api/index.js';
 import { Code, isSwarmError, oneLine } from '../../base/index.js';
 import { conflictNotes } from '../../client/text/conflicts.js';
 import { ManagerSilent } from '../../features/connection.js';
@@ -7,22 +8,27 @@ import { Failure } from './render/report.js';
 import type { Session } from './session.js';
 
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
-  await session.report.tell((await readLeftDatabaseNotes(session, subject)).map(oneLine));
+  await show(session, (await readLeftDatabaseNotes(session, subject)).map(noticeInLine));
 }
 
 /** The same after waiting for a change, even one that has failed, and for a stack also the conflicts in its files. */
 export async function endingWithLeftDatabases(session: Session, subject: Subject, wait: Promise<void>): Promise<void> {
-  const conflicts = async () => ('stack' in subject ? (await conflictNotes(session, subject.stack)).map(oneLine) : []);
+  const conflicts = async () => ('stack' in subject ? conflictNotes(session, subject.stack) : []);
   try {
     await wait;
   } catch (error) {
     const isVerdict =
       error instanceof Failure || isSwarmError(error, Code.ABORTED) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
     if (!isVerdict || error instanceof ManagerSilent) throw error;
-    await session.report.tell(await conflicts());
-    await session.report.tell(leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject).map(oneLine));
+    await show(session, await conflicts());
+    await show(session, leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject).map(noticeInLine));
     throw error;
   }
-  await session.report.tell(await conflicts());
+  await show(session, await conflicts());
   await tellLeftDatabases(session, subject);
+}
+
+/** Each notice gets one line, even if a name in it has a line end. */
+function show({ report }: Session, notices: readonly Notice[]): Promise<void> {
+  return report.notices(notices.map((notice) => ({ ...notice, text: oneLine(notice.text) })));
 }

@@ -1,4 +1,4 @@
-import { minuteText, warningInLine } from '../../api/index.js';
+import { minuteText, plainNotice, warningInLine, warningNotice } from '../../api/index.js';
 import { counted, errorText, oneLine, refusal } from '../../base/index.js';
 import type { NetworkOptionsEvent } from '../../features/encryption/client/network-options.js';
 import type { AddEvent, AddRequest } from '../../features/machines/client/add-checks.js';
@@ -57,19 +57,23 @@ const CLEAR_TEXT_REASONS = {
   'in use': 'to change that, run: swarmctl cluster update --network-opt encrypted',
 };
 
+const WARNING_TEXTS = {
+  'foreign address': ({ address }) => `no interface has ${address}, so NAT must forward that address to it`,
+  replacing: ({ build }) =>
+    `${buildText(build)} is replaced: if the other nodes run that build, give its package to swarmctl node upgrade afterwards`,
+  'logs unlimited': ({ advice }) => `no limit was set for logs: ${advice}`,
+  'not encrypted': ({ why }) => `traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
+} satisfies Partial<EventTexts<Exclude<AddEvent, NetworkOptionsEvent> | UpgradeEvent>>;
+
 /** What stays on the screen. */
 const NEWS_TEXTS = {
+  ...WARNING_TEXTS,
   remark: ({ text }) => text,
-  'foreign address': ({ address }) => `warning: no interface has ${address}, so NAT must forward that address to it`,
   'peer failed': ({ name, error }) => `${name} cannot help with the test: ${errorText(error)}`,
   'peers without ssh': ({ count }) =>
     `UDP and the return path are tested only after the join for ${count} of the nodes, for lack of ssh`,
-  replacing: ({ build }) =>
-    `warning: ${buildText(build)} is replaced: if the other nodes run that build, give its package to swarmctl node upgrade afterwards`,
-  'logs unlimited': ({ advice }) => `warning: no limit was set for logs: ${advice}`,
   'limiting logs': () => `limiting logs to ${LIMIT_TEXT}, in ${ENGINE_CONFIG}`,
   encrypting: () => 'encrypting the traffic between nodes',
-  'not encrypted': ({ why }) => `warning: traffic between nodes is NOT encrypted: ${CLEAR_TEXT_REASONS[why]}`,
   'stays worker': ({ nodeId }) => `it stays a worker; to change that, run: swarmctl node promote ${nodeId}`,
   restored: ({ restored }) => restoredText(restored),
   'removing manager': ({ name }) => `removing the lost manager ${name} from the swarm`,
@@ -153,8 +157,10 @@ export async function add(first: Session, world: World, host: string, flags: Add
 /** An event is news, or else the current text of the machine's step. */
 async function showEvent({ report }: Session, host: string, kind: string, text: string): Promise<void> {
   if (kind in NEWS_TEXTS) {
-    const warning = warningInLine(text);
-    return report.tell([warning === undefined ? `${host}: ${text}` : `warning: ${host}: ${warning}`]);
+    // A remark is a line that `swarmd setup` has printed on the machine, so only its first word marks a warning.
+    const warning = kind === 'remark' ? warningInLine(text) : undefined;
+    const isWarning = warning !== undefined || kind in WARNING_TEXTS;
+    return report.notices([(isWarning ? warningNotice : plainNotice)(`${host}: ${warning ?? text}`)]);
   }
   await report.detail(oneLine(`${host}: ${text}`));
   await report.step({ label: host, state: kind === 'done' ? 'done' : 'running', detail: text });

@@ -1,11 +1,4 @@
-import {
-  Control,
-  create,
-  StackItemSchema,
-  type NetworkAttachmentConfig,
-  type ServiceSpec,
-  type StackItem,
-} from '../../api/index.js';
+import { Control, create, plainNotice, StackItemSchema, warningInLine, warningNotice, type NetworkAttachmentConfig, type Notice, type ServiceSpec, type StackItem } from '../../api/index.js';
 import { Code, oneLine, refusal, SILENT_LOGGER, SwarmError, type Random } from '../../base/index.js';
 import type { Connection } from '../../features/connection.js';
 import { stackSurroundings, storeOf } from '../../features/deployments/client/index.js';
@@ -39,7 +32,7 @@ export interface StackFileDeps {
 export interface ReadStack {
   readonly items: readonly StackItem[];
   /** What the docker command has warned of, and remarks about images. */
-  readonly messages: readonly string[];
+  readonly messages: readonly Notice[];
 }
 
 /**
@@ -72,7 +65,7 @@ export async function readStackFile(
   const messages = messagesIn(err, items);
   if (code === 0) {
     const exact = await withExactImages(items, swarm.services, { find: FIND_NOTHING, command: writer.command });
-    return { items: exact.items, messages: [...messages, ...exact.messages] };
+    return { items: exact.items, messages: [...messages.map(noticeOfDocker), ...exact.messages] };
   }
   // It gives its reason last.
   for (const line of messages.slice(0, -1)) await writer.note(line);
@@ -147,6 +140,12 @@ function messagesIn(err: string, items: readonly StackItem[]): readonly string[]
   return [...new Set(err.split('\n').filter((line) => line !== '' && !mistaken.has(line)))]
     .map(oneLine)
     .flatMap(withPortRemedy);
+}
+
+/** The docker command marks its warnings only by their first word. */
+function noticeOfDocker(line: string): Notice {
+  const warning = warningInLine(line);
+  return warning === undefined ? plainNotice(line) : warningNotice(warning);
 }
 
 /** The docker command drops the address of a port, so managers never see it. */

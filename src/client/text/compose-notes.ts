@@ -1,3 +1,4 @@
+import { warningNotice, type Notice } from '../../api/index.js';
 import { oneLine } from '../../base/index.js';
 import type { ComposeEvent } from '../../features/compose/client/deps.js';
 import { noteLines } from '../../features/compose/model/remarks.js';
@@ -16,11 +17,15 @@ export function composeNotes(writer: PushWriter): Report<ComposeEvent> {
       showPush = pushProgress(writer, event.image, (line, isRoutine) =>
         (isRoutine ? detail : note)(`  ${oneLine(line)}`),
       );
-    for (const text of [textOf(event)].flat()) await (ROUTINE.includes(event.kind) ? detail : note)(text);
+    const show = ROUTINE.includes(event.kind) ? detail : note;
+    for (const told of [textOf(event)].flat()) await (typeof told === 'string' ? show(told) : writer.notice(told));
   };
 }
 
-function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string | readonly string[] {
+/** A plain text, or a notice, which may be a warning. */
+type Told = string | Notice;
+
+function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): Told | readonly Told[] {
   switch (event.kind) {
     case 'translated':
       return noteLines(event.notes).map((line) => `note: ${line}`);
@@ -38,7 +43,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
       return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
     }
     case 'left-behind':
-      return [event.lines.map(oneLine).join('\n  '), ...event.losses.map(({ text }) => oneLine(`warning: ${text}`))];
+      return [event.lines.map(oneLine).join('\n  '), ...event.losses.map(({ text }) => warningNotice(oneLine(text)))];
     case 'takeover-ready':
       return oneLine(`stopping ${event.project}`);
     case 'not-built':
@@ -58,9 +63,9 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): string
     case 'send-failed':
       return `  ${oneLine(event.reason)}`;
     case 'partly-sent':
-      return `warning: not every node has ${event.image}: a node asks a manager for it when it gets a task`;
+      return warningNotice(`not every node has ${event.image}: a node asks a manager for it when it gets a task`);
     case 'push-failed':
-      return `warning: cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`;
+      return warningNotice(`cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`);
     case 'build-output':
     case 'pulled':
       return [];

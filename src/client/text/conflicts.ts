@@ -1,4 +1,4 @@
-import { timestampFromMs } from '../../api/index.js';
+import { noteNotice, timestampFromMs, warningNotice, type Notice } from '../../api/index.js';
 import { argv, Code, commandLine, errorText, isSwarmError } from '../../base/index.js';
 import type { Connection } from '../../features/connection.js';
 import { listConflicts, type Conflict } from '../../features/folders/client/conflicts.js';
@@ -27,7 +27,7 @@ export const CONFLICT_WORDS = {
 } as const;
 
 /** The last lines of a deployment. One that was made does not fail because this question does. */
-export async function conflictNotes(connection: Connection, stack: string): Promise<readonly string[]> {
+export async function conflictNotes(connection: Connection, stack: string): Promise<readonly Notice[]> {
   try {
     const { conflicts, problems } = await listConflicts(connection, stack);
     const open = conflicts.filter(({ isSettled }) => !isSettled);
@@ -35,20 +35,20 @@ export async function conflictNotes(connection: Connection, stack: string): Prom
     const lines = open.map((conflict) => {
       const { id, path, kept, folder } = conflict;
       const what = `${path}${hasNodes ? ` on ${folder.hostname}` : ''} ${CONFLICT_WORDS[kept].happened}`;
-      return `warning: ${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}`;
+      return warningNotice(`${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}`);
     });
     return [
-      ...problems.map((problem) => `warning: ${problem}: see ${conflictsCommandLine(stack)}`),
+      ...problems.map((problem) => warningNotice(`${problem}: see ${conflictsCommandLine(stack)}`)),
       ...lines,
       ...(open.length > 0
-        ? ['note: to leave a file as it is and end its warning, use --discard instead of --take']
+        ? [noteNotice('to leave a file as it is and end its warning, use --discard instead of --take')]
         : []),
     ];
   } catch (error) {
     if (!isSwarmError(error) || connection.signal.aborted) throw error;
     // The role view may follow a deployment.
     if (error.code === Code.UNIMPLEMENTED || error.code === Code.PERMISSION_DENIED) return [];
-    return [`note: cannot check for conflicts (${errorText(error)}): see ${conflictsCommandLine(stack)}`];
+    return [noteNotice(`cannot check for conflicts (${errorText(error)}): see ${conflictsCommandLine(stack)}`)];
   }
 }
 

@@ -1,4 +1,4 @@
-import { nodeName, OfferedNode_Answer, type OfferedNode } from '../../api/index.js';
+import { nodeName, OfferedNode_Answer, warningNotice, type Notice, type OfferedNode } from '../../api/index.js';
 import { humanSize, oneLine, type Clock } from '../../base/index.js';
 import type { Report } from '../../features/connection.js';
 import type { PushEvent } from '../../features/images/client/push.js';
@@ -9,6 +9,7 @@ const LOG_PERIOD_MS = 10_000;
 
 export interface PushWriter {
   readonly note: (text: string) => Promise<void>;
+  readonly notice: (notice: Notice) => Promise<void>;
   /** For what is routine. Default: `note`. */
   readonly detail?: (text: string) => Promise<void>;
   nodeNames(ids: readonly string[]): Promise<ReadonlyMap<string, string>>;
@@ -41,7 +42,7 @@ export function pushProgress(
       const { kind, node, architectures } = event;
       const mismatch = `it is ${architectureOf(node)}, and the image is for ${architectures.join(' and ')}`;
       return kind === 'emulated'
-        ? writer.note(oneLine(`warning: ${nodeName(node)} runs the image only with emulation: ${mismatch}`))
+        ? writer.notice(warningNotice(oneLine(`${nodeName(node)} runs the image only with emulation: ${mismatch}`)))
         : say(oneLine(`${nodeName(node)}: skipped: ${mismatch}; if it emulates that, name it with --to`));
     }
     const names = await writer.nodeNames(event.nodes.map(({ nodeId }) => nodeId));

@@ -6,7 +6,7 @@ import { dirname, join, relative } from 'node:path';
 import { vi } from 'vitest';
 
 import { containerSpec, type Dependencies } from '../../../src/agent/exec/index.js';
-import {
+import { noticeLine,
   ConflictChoiceSchema,
   create,
   DataRecordSchema,
@@ -184,7 +184,7 @@ export class MemoryStage implements Stage, Disposable {
       NEVER,
       {},
     );
-    return printed + (await conflictNotes(session, this.stack)).join('\n');
+    return printed + (await conflictNotes(session, this.stack)).map(noticeLine).join('\n');
   }
 
   async #start(service: Service): Promise<void> {

@@ -37,7 +37,8 @@ export function addImageCommands(program: Program, openEngine: World['openEngine
 
 export function pushWriter(session: Session): PushWriter {
   return {
-    note: (text) => session.report.tell([text]),
+    note: (text) => session.report.note(text),
+    notice: (notice) => session.report.notices([notice]),
     nodeNames: (ids) => nodeNames(session, ids),
     byteProgress: (what) => session.report.bytes(what),
   };

@@ -1,12 +1,4 @@
-import {
-  Notice_Kind,
-  noticeLine,
-  plainNotice,
-  warningInLine,
-  warningNotice,
-  type DataLoss,
-  type Notice,
-} from '../../../api/index.js';
+import { Notice_Kind, noticeLine, plainNotice, type DataLoss, type Notice } from '../../../api/index.js';
 import { errorText, oneLine, printable, type Clock, type Timer } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import type { TransferEvent } from '../../../features/transfer.js';
@@ -191,13 +183,9 @@ export class Reporter {
     }
   }
 
-  /** For a list of notes in which some begin with `warning:`. */
+  /** Like {@link notes}, for texts whose line ends are meant. */
   tell(texts: readonly string[]): Promise<void> {
-    const noticeOf = (text: string): Notice => {
-      const warning = warningInLine(text);
-      return warning === undefined ? plainNotice(text) : warningNotice(warning);
-    };
-    return this.notices(texts.map(noticeOf));
+    return this.notices(texts.map(plainNotice));
   }
 
   /** Shows the warnings last. */

@@ -1,4 +1,4 @@
-import { PlannedStep_Action, risksOf, warningInLine, type StackPlan } from '../../../api/index.js';
+import { Notice_Kind, PlannedStep_Action, risksOf, type Notice, type StackPlan } from '../../../api/index.js';
 import { counted, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
 import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -14,7 +14,7 @@ const DAILY_TOPICS = ['image', 'variables', 'files'];
 
 interface PlanRemarks {
   /** Warnings and notes. Those of the docker command repeat some warnings of the plan. */
-  readonly messages?: readonly string[];
+  readonly messages?: readonly Notice[];
   /** Notes that hold for every deployment of the project. They are shown if they may be news. */
   readonly lastingNotes?: readonly string[];
 }
@@ -31,8 +31,11 @@ export async function showPlan(
   const isBrief = !flags.json && !report.isVerbose && view.showValues !== true;
   const notes = isBrief && !steps.some(reshapes) ? [] : lastingNotes;
   const repeated = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
-  const lines = [...notes, ...messages.filter((line) => !repeated.has(line))].map(printable);
-  await report.tell(lines.filter((line) => warningInLine(line) === undefined));
+  const notices = messages
+    .filter(({ text }) => !repeated.has(text))
+    .map((notice) => ({ ...notice, text: printable(notice.text) }));
+  await report.tell(notes.map(printable));
+  await report.notices(notices.filter(({ kind }) => kind !== Notice_Kind.WARNING));
   if (isBrief) {
     const left = lastingNotes.length - notes.length;
     await report.print(
@@ -44,7 +47,7 @@ export async function showPlan(
     );
   }
   // The warnings stand last, where the user is asked.
-  await report.tell(lines.filter((line) => warningInLine(line) !== undefined));
+  await report.notices(notices.filter(({ kind }) => kind === Notice_Kind.WARNING));
   if (isBrief) {
     const warnings = steps.flatMap((step) => warningsOf(step).map((text) => ({ name: step.name, text })));
     for (const warning of [...briefWarnings(stack, warnings), ...nodeWaitWarnings(stack, steps)])

@@ -1,15 +1,4 @@
-import {
-  isSwarmImage,
-  nameOf,
-  PlannedStep_Action,
-  PlannedStep_Kind,
-  stackOf,
-  type DataLoss,
-  type PlannedStep,
-  type Service,
-  type StackItem,
-  type StackPlan,
-} from '../../../api/index.js';
+import { isSwarmImage, nameOf, PlannedStep_Action, PlannedStep_Kind, stackOf, warningNotice, type DataLoss, type Notice, type PlannedStep, type Service, type StackItem, type StackPlan } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import {
   emptyStack,
@@ -88,7 +77,7 @@ interface ProjectPlan {
   readonly planned: PlannedDeployment;
   readonly items: readonly StackItem[];
   /** The client's own warnings and notes, which are shown with the leader's plan. */
-  readonly messages: readonly string[];
+  readonly messages: readonly Notice[];
 }
 
 /**
@@ -96,7 +85,7 @@ interface ProjectPlan {
  * @param messages the client's own warnings and notes, to be shown with the leader's plan.
  * @param isFirst false if the project was planned again, as after a concurrent change of the stack.
  */
-export type Review = (plan: StackPlan, messages: readonly string[], view: PlanView, isFirst: boolean) => Promise<void>;
+export type Review = (plan: StackPlan, messages: readonly Notice[], view: PlanView, isFirst: boolean) => Promise<void>;
 
 /** The project to deploy, and the callbacks that talk to the user. */
 export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
@@ -224,8 +213,8 @@ async function agreeOn(
   await deliverImages(deps, { stack: project.name, images, steps: reviewed.planned.plan.steps, deployTarget }, finder);
   const { planned, items, messages } = isPushed ? await plan(deps, translated, finder) : reviewed;
   if (isPushed && (await reviewed.planned.isOutdated())) throw new PlanOutdated(project.name);
-  if (isPushed)
-    await report({ kind: 'replanned', messages: messages.filter((line) => !reviewed.messages.includes(line)) });
+  const isNew = ({ text }: Notice): boolean => !reviewed.messages.some((shown) => shown.text === text);
+  if (isPushed) await report({ kind: 'replanned', messages: messages.filter(isNew) });
   // Missing sources of bind mounts are created, as Compose would do.
   for (const path of directories) docker.makeDirectory(path);
   await bindFolders(deps, translated.folders.bound, deployTarget);
@@ -345,7 +334,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       ...messages,
       ...variables.notes,
       ...notes,
-      ...[...translated.warnings, ...losses, ...unshared].map((text) => `warning: ${text}`),
+      ...[...translated.warnings, ...losses, ...unshared].map(warningNotice),
     ],
   };
 }

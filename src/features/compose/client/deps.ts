@@ -1,4 +1,4 @@
-import type { DataLoss } from '../../../api/index.js';
+import type { DataLoss, Notice } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import type { OrderDeps } from '../../deployments/client/submit.js';
@@ -80,9 +80,9 @@ export type ComposeEvent =
     }
   | { readonly kind: 'push-failed'; readonly images: readonly string[] }
   /** The project was planned again after its images were pushed. `messages` has the warnings that are new. */
-  | { readonly kind: 'replanned'; readonly messages: readonly string[] }
+  | { readonly kind: 'replanned'; readonly messages: readonly Notice[] }
   /** The stack file that `--print` asks for. */
-  | { readonly kind: 'stack-file'; readonly text: string; readonly messages: readonly string[] };
+  | { readonly kind: 'stack-file'; readonly text: string; readonly messages: readonly Notice[] };
 
 /** The error for a project that cannot be deployed. The event `refused` has already reported the same text. */
 export class ProjectRefused extends Error {}

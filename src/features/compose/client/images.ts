@@ -1,10 +1,4 @@
-import {
-  INPUT_PARTS_LABEL,
-  isSwarmImage,
-  PlannedStep_ImageCause,
-  shownNodeName,
-  type StackPlan,
-} from '../../../api/index.js';
+import { INPUT_PARTS_LABEL, isSwarmImage, noteNotice, PlannedStep_ImageCause, shownNodeName, type Notice, type StackPlan } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, newId, oneLine, SwarmError, within } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';
@@ -288,12 +282,12 @@ export function unbuiltImages({ project, deployTarget, file }: Prepared): Images
 }
 
 /** Returns the note that lists the images which the deployment will push, or no note if it pushes none. */
-export async function pushNotes(images: Images, finder: ImageFinder): Promise<readonly string[]> {
+export async function pushNotes(images: Images, finder: ImageFinder): Promise<readonly Notice[]> {
   const pushed = new Set<string>();
   for (const image of images.values()) {
     if (!isSwarmImage(image) && !(await finder.isPublished(image))) pushed.add(image.replace(/:unbuilt$/, ''));
   }
-  return pushed.size === 0 ? [] : [`note: the deployment pushes ${[...pushed].sort().join(', ')}`];
+  return pushed.size === 0 ? [] : [noteNotice(`the deployment pushes ${[...pushed].sort().join(', ')}`)];
 }
 
 /**

@@ -1,15 +1,4 @@
-import {
-  containerOfSpec,
-  ContainerSpec_PullOptionsSchema,
-  create,
-  imageOfSpec,
-  nameOf,
-  stackOf,
-  withoutMesh,
-  withPullOptions,
-  type Annotations,
-  type StackItem,
-} from '../../../api/index.js';
+import { containerOfSpec, ContainerSpec_PullOptionsSchema, create, imageOfSpec, nameOf, stackOf, warningNotice, withoutMesh, withPullOptions, type Annotations, type Notice, type StackItem } from '../../../api/index.js';
 import { argv, commandLine, errorText } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import { withExactImages, type FindImage } from '../../images/client/stack-images.js';
@@ -46,7 +35,7 @@ interface Stored {
 export async function projectItems(
   deps: ComposeDeps,
   { stack, file, deployTarget, find, loginFor }: ItemSource,
-): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly string[] }> {
+): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly Notice[] }> {
   const remarks = new Remarks();
   const [contents, configIds] = await Promise.all([readFiles(deps, file, remarks), findExternals(deps, file, remarks)]);
   const given = stackItems(file, { stack, contents, configIds }, remarks);
@@ -70,7 +59,7 @@ export async function projectItems(
     if (warning !== undefined) warnings.push(warning);
   }
   const exact = await withExactImages(items, deployed, { find, command: swarmctlFor(deps.manager) });
-  return { items: exact.items, messages: [...warnings, ...exact.messages] };
+  return { items: exact.items, messages: [...warnings.map(warningNotice), ...exact.messages] };
 }
 
 async function readFiles(

@@ -1,11 +1,4 @@
-import {
-  create,
-  VariableUseSchema,
-  VariableUsesSchema,
-  type StackVariable,
-  type VariableUse,
-  type VariableUses,
-} from '../../../api/index.js';
+import { create, noteNotice, VariableUseSchema, VariableUsesSchema, type Notice, type StackVariable, type VariableUse, type VariableUses } from '../../../api/index.js';
 import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
 import { withPlainBraces } from '../../../specs/template-braces.js';
 import { swarmctlFor } from '../../manager-address.js';
@@ -38,7 +31,7 @@ interface Translation {
 export async function variableUses(
   deps: ProjectDeps,
   translation: Translation,
-): Promise<{ readonly uses: VariableUses | undefined; readonly notes: readonly string[] }> {
+): Promise<{ readonly uses: VariableUses | undefined; readonly notes: readonly Notice[] }> {
   const { compose } = deps;
   const written = await compose.written();
   if (written.services === undefined) return { uses: undefined, notes: [] };
@@ -58,7 +51,7 @@ export async function variableUses(
   const unused = stored.filter((one) => useOf(uses, one) === undefined);
   return {
     uses: isSmall ? create(VariableUsesSchema, { uses }) : undefined,
-    notes: [...Map.groupBy(unused, ({ file }) => file)].map(([file, own]) => unusedNote(deps, file, own)),
+    notes: [...Map.groupBy(unused, ({ file }) => file)].map(([file, own]) => noteNotice(unusedNote(deps, file, own))),
   };
 }
 
@@ -104,7 +97,7 @@ function unusedNote(
     10,
   );
   const list = commandLine(argv`swarmctl stack env ls ${compose.invocation.stack}`, swarmctlFor(manager));
-  return oneLine(`note: nothing reads these stored variables for ${file}: ${names}; see ${list}`);
+  return oneLine(`nothing reads these stored variables for ${file}: ${names}; see ${list}`);
 }
 
 function textOf({ bytes }: EnvFile): string {

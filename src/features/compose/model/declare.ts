@@ -1,4 +1,4 @@
-import { create, DeclaredStackSchema, type DeclaredStack, type StackItem } from '../../../api/index.js';
+import { create, DeclaredStackSchema, noteNotice, type DeclaredStack, type Notice, type StackItem } from '../../../api/index.js';
 import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { mountsVolume } from '../../data/model/index.js';
 import { asDeployed } from './as-deployed.js';
@@ -16,7 +16,7 @@ export function declare(
   given: readonly StackItem[],
   { project, deployTarget }: { readonly project: Project; readonly deployTarget: DeployTarget },
   spared: readonly string[] | undefined,
-): { readonly declared: DeclaredStack; readonly notes: readonly string[] } {
+): { readonly declared: DeclaredStack; readonly notes: readonly Notice[] } {
   const remarks = new Remarks();
   const namedServices = new Map(
     namedServicesOf(project).map((namedService) => [`${project.name}_${namedService.name}`, namedService]),
@@ -31,14 +31,14 @@ export function declare(
     return { ...item, object: { case: 'service', value } };
   });
   const declared = create(DeclaredStackSchema, { items, prune: spared !== undefined, spared: [...(spared ?? [])] });
-  return { declared, notes: remarks.notes.map((note) => `note: ${note}`) };
+  return { declared, notes: remarks.notes.map(noteNotice) };
 }
 
 /**
  * Returns the notes for `--print`. They list the keys of the printed file that `docker stack deploy` would lose or
  * refuse.
  */
-export function printNotes({ services, networks }: StackFile): readonly string[] {
+export function printNotes({ services, networks }: StackFile): readonly Notice[] {
   const remarks = new Remarks();
   for (const [name, service] of Object.entries(services)) {
     const keys = keysLostByDocker(service).join(', ');
@@ -50,7 +50,7 @@ export function printNotes({ services, networks }: StackFile): readonly string[]
     if (keys.size > 0)
       remarks.note('lost-by-docker', `networks.${name}`, `docker stack deploy refuses ${[...keys].join(', ')}`);
   }
-  return remarks.notes.map((note) => `note: ${note}`);
+  return remarks.notes.map(noteNotice);
 }
 
 /**

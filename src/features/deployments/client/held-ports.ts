@@ -1,4 +1,4 @@
-import type { StackItem, StackPlan } from '../../../api/index.js';
+import { warningNotice, type Notice, type StackItem, type StackPlan } from '../../../api/index.js';
 import { withRetries, type Connection } from '../../connection.js';
 import { DATA_KIND, dataRecordIn } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
@@ -13,7 +13,7 @@ export async function withHeldPorts(
   connection: Connection,
   plan: StackPlan,
   items: readonly StackItem[],
-): Promise<{ readonly plan: StackPlan; readonly warnings: readonly string[] }> {
+): Promise<{ readonly plan: StackPlan; readonly warnings: readonly Notice[] }> {
   const { control, call } = connection;
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
   if (specs.every((spec) => meshPorts(spec.endpoint?.ports).length + localPorts(spec).length === 0))
@@ -28,5 +28,5 @@ export async function withHeldPorts(
   const uses = newPortUses(specs, { nodes, services, records: resources.map(dataRecordIn) });
   const { conflicts, warnings } = await checkPorts(uses, (query) => listInventory(connection, query));
   const obstacles = [...plan.obstacles, ...conflicts.map((one) => `service ${one.service}: ${refusalText(one)}`)];
-  return { plan: { ...plan, obstacles }, warnings: [...new Set(warnings.map(({ text }) => `warning: ${text}`))] };
+  return { plan: { ...plan, obstacles }, warnings: [...new Set(warnings.map(({ text }) => text))].map(warningNotice) };
 }

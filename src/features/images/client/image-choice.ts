@@ -1,4 +1,4 @@
-import type { Platform } from '../../../api/index.js';
+import { noteNotice, warningNotice, type Notice, type Platform } from '../../../api/index.js';
 import { digestOf } from '../model/image-names.js';
 import type { RegistryAnswer } from './registry.js';
 
@@ -47,7 +47,7 @@ export function isSettled({ held, hasNewUser }: ImageUse): boolean {
 }
 
 /** What the user has to know about the choice. */
-export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string): readonly string[] {
+export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string): readonly Notice[] {
   const { name, held, hasNewUser } = use;
   const { policy, answer, local } = facts;
   const digest = digestOf(chooseImage(use, facts).image);
@@ -55,10 +55,10 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
     if (policy !== 'keep' || name.includes('@')) return [];
     const remedy = 'to deploy what the registry has now, set pull_policy: always on a service with this image';
     if (digest === undefined)
-      return [`note: ${name} was deployed without a digest, so its tasks may differ: ${remedy}`];
-    if (digest !== answer.digest) return [`note: the tag ${name} has moved, and the stack keeps its image: ${remedy}`];
+      return [noteNotice(`${name} was deployed without a digest, so its tasks may differ: ${remedy}`)];
+    if (digest !== answer.digest) return [noteNotice(`the tag ${name} has moved, and the stack keeps its image: ${remedy}`)];
     const movesSome = held.some(({ image }) => digestOf(image) !== digest);
-    return movesSome ? [`note: the services with ${name} could run different images, so all get the newest`] : [];
+    return movesSome ? [noteNotice(`the services with ${name} could run different images, so all get the newest`)] : [];
   }
   // A name that is absent from its registry on purpose is reported once.
   const isKnown = !hasNewUser && (digest !== undefined || local !== undefined);
@@ -67,14 +67,14 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
     case 'missing':
       return isKnown
         ? []
-        : [`warning: ${name} does not exist in its registry, so ${effect}: correct the name, or push it`];
+        : [warningNotice(`${name} does not exist in its registry, so ${effect}: correct the name, or push it`)];
     case 'denied': {
       const remedy = `correct the name, or run ${command} registry login`;
-      return isKnown ? [] : [`warning: the registry lacks ${name} or requires a login for it, so ${effect}: ${remedy}`];
+      return isKnown ? [] : [warningNotice(`the registry lacks ${name} or requires a login for it, so ${effect}: ${remedy}`)];
     }
     case 'failed':
       return hasNewUser && digest === undefined
-        ? [`warning: no registry gave the digest of ${name}, so nodes may run different versions: ${answer.reason}`]
+        ? [warningNotice(`no registry gave the digest of ${name}, so nodes may run different versions: ${answer.reason}`)]
         : [];
     case 'unasked':
       return [];

@@ -1,15 +1,4 @@
-import {
-  containerOfSpec,
-  create,
-  IMAGE_LABEL,
-  imageOfSpec,
-  msFromTimestamp,
-  nameOf,
-  PlacementSchema,
-  type Service,
-  type ServiceSpec,
-  type StackItem,
-} from '../../../api/index.js';
+import { containerOfSpec, create, IMAGE_LABEL, imageOfSpec, msFromTimestamp, nameOf, noteNotice, PlacementSchema, type Notice, type Service, type ServiceSpec, type StackItem } from '../../../api/index.js';
 import { oneLine, shellWord } from '../../../base/index.js';
 import { chooseImage, imageRemarks, type ExactImage, type ImageFacts, type ImageUse } from './image-choice.js';
 import { digestOf, isImageOf, isSameImage, plainName } from '../model/image-names.js';
@@ -33,7 +22,7 @@ export async function withExactImages(
   items: readonly StackItem[],
   deployed: readonly Service[],
   { find, command }: { readonly find: FindImage; readonly command: string },
-): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly string[] }> {
+): Promise<{ readonly items: readonly StackItem[]; readonly messages: readonly Notice[] }> {
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
   const earlier = new Map(deployed.map((service) => [nameOf(service), service.spec]));
   const holders = holdersByName(deployed);
@@ -57,7 +46,7 @@ export async function withExactImages(
       const value = item.object.case === 'service' ? exact.get(item.object.value) : undefined;
       return value === undefined ? item : { ...item, object: { case: 'service', value } };
     }),
-    messages: messages.flat().map(oneLine),
+    messages: messages.flat().map((notice) => ({ ...notice, text: oneLine(notice.text) })),
   };
 }
 
@@ -130,11 +119,11 @@ function renewalOf(spec: ServiceSpec | undefined): string | undefined {
   return containerOfSpec(spec?.task)?.labels[CONTENT_LABEL];
 }
 
-function renewalNotes(name: string, services: readonly string[], command: string): readonly string[] {
+function renewalNotes(name: string, services: readonly string[], command: string): readonly Notice[] {
   if (services.length === 0) return [];
   const remedy = `other nodes get it by ${command} image push ${shellWord(name)}, or with pull_policy: never`;
   return [
-    `note: the tag ${name} has moved on the manager, so ${services.toSorted().join(', ')} get new tasks: ${remedy}`,
+    noteNotice(`the tag ${name} has moved on the manager, so ${services.toSorted().join(', ')} get new tasks: ${remedy}`),
   ];
 }
 
