@@ -1,4 +1,11 @@
-import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName, STOCK_OR_OLDER } from '../api/index.js';
+import {
+  create,
+  DeclaredStackSchema,
+  Deployment_State,
+  noticeLine,
+  shownNodeName,
+  STOCK_OR_OLDER,
+} from '../api/index.js';
 import {
   Code,
   errorText,
@@ -280,7 +287,8 @@ export class SwarmClient implements Client {
       throw clientErrorOf(error, seen);
     });
     const conflicts = (await conflictNotes(connection, seen.stack)).map(noticeLine);
-    for (const text of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))]) await this.#writer.note(oneLine(text));
+    for (const text of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))])
+      await this.#writer.note(oneLine(text));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
     const { failedTasks } = await examineFailure(connection, ended);

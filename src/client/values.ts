@@ -1,5 +1,16 @@
 // Turns the swarm's messages into the plain values of types.ts.
-import { DeployedService_State, Deployment_State, nameOf, noticeLine, PlannedStep_Action, PlannedStep_Kind, type Deployment as DeploymentRecord, type Finding as ListedFinding, type Notice, type StackPlan } from '../api/index.js';
+import {
+  DeployedService_State,
+  Deployment_State,
+  nameOf,
+  noticeLine,
+  PlannedStep_Action,
+  PlannedStep_Kind,
+  type Deployment as DeploymentRecord,
+  type Finding as ListedFinding,
+  type Notice,
+  type StackPlan,
+} from '../api/index.js';
 import { Code, errorText, isSwarmError } from '../base/index.js';
 import { ProjectRefused } from '../features/compose/client/deps.js';
 import type { PlannedRollback } from '../features/deployments/client/index.js';
@@ -45,7 +56,11 @@ export function planOf(plan: StackPlan, messages: readonly Notice[], view: PlanV
       action: PlannedStep_Action[action].toLowerCase() as PlanStep['action'],
     })),
     warnings: [
-      ...new Set([...warnings, ...steps.flatMap(({ losses }) => losses.map(({ text }) => text)), ...messages.map(noticeLine)]),
+      ...new Set([
+        ...warnings,
+        ...steps.flatMap(({ losses }) => losses.map(({ text }) => text)),
+        ...messages.map(noticeLine),
+      ]),
     ],
     text: deployPlanText(steps, view.spared, view.files),
   };

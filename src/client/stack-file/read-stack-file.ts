@@ -1,4 +1,15 @@
-import { Control, create, plainNotice, StackItemSchema, warningInLine, warningNotice, type NetworkAttachmentConfig, type Notice, type ServiceSpec, type StackItem } from '../../api/index.js';
+import {
+  Control,
+  create,
+  plainNotice,
+  StackItemSchema,
+  warningInLine,
+  warningNotice,
+  type NetworkAttachmentConfig,
+  type Notice,
+  type ServiceSpec,
+  type StackItem,
+} from '../../api/index.js';
 import { Code, oneLine, refusal, SILENT_LOGGER, SwarmError, type Random } from '../../base/index.js';
 import type { Connection } from '../../features/connection.js';
 import { stackSurroundings, storeOf } from '../../features/deployments/client/index.js';

@@ -35,7 +35,9 @@ export async function conflictNotes(connection: Connection, stack: string): Prom
     const lines = open.map((conflict) => {
       const { id, path, kept, folder } = conflict;
       const what = `${path}${hasNodes ? ` on ${folder.hostname}` : ''} ${CONFLICT_WORDS[kept].happened}`;
-      return warningNotice(`${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}`);
+      return warningNotice(
+        `${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}`,
+      );
     });
     return [
       ...problems.map((problem) => warningNotice(`${problem}: see ${conflictsCommandLine(stack)}`)),

@@ -6,7 +6,8 @@ import { dirname, join, relative } from 'node:path';
 import { vi } from 'vitest';
 
 import { containerSpec, type Dependencies } from '../../../src/agent/exec/index.js';
-import { noticeLine,
+import {
+  noticeLine,
   ConflictChoiceSchema,
   create,
   DataRecordSchema,

@@ -9,7 +9,9 @@ async function start() {
   swarm.hasRegistry = true;
   const run = async (line: string) => (await swarm.run(line)).text.replaceAll(/\s+/g, ' ');
   const deploy = (file: ComposeFile, stack = 'shop', flags = '--yes') =>
-    run(`stack deploy ${stack} ${flags} --file ${swarm.checkOut({ file, tracked: ['uploads/logo'] }, `/srv/${stack}`)}`);
+    run(
+      `stack deploy ${stack} ${flags} --file ${swarm.checkOut({ file, tracked: ['uploads/logo'] }, `/srv/${stack}`)}`,
+    );
   return { swarm, run, deploy };
 }
 
@@ -40,8 +42,19 @@ describe('a refused rollback', () => {
     await deploy({ services: { web }, volumes: {} });
     await swarm.cluster.step(60_000);
     await deploy({ services: { front: web }, volumes: {} }, 'shop', '--yes --prune');
-    expect(await run('stack rollback shop --yes')).toMatch(/port '8080' .*: add --prune, which removes shop_front first/);
+    expect(await run('stack rollback shop --yes')).toMatch(
+      /port '8080' .*: add --prune, which removes shop_front first/,
+    );
     await swarm.succeed('stack rollback shop --yes --prune');
+  });
+
+  it('names it once if that service writes to the same volume', async () => {
+    const { swarm, run, deploy } = await start();
+    const db = { image: 'postgres:17', volumes: [{ type: 'volume', source: 'pg', target: '/pg' } as const] };
+    await deploy({ services: { db }, volumes: { pg: {} } });
+    await swarm.cluster.step(60_000);
+    await deploy({ services: { postgres: db }, volumes: { pg: {} } }, 'shop', '--yes --prune');
+    expect((await run('stack rollback shop --yes')).match(/--prune/g)).toHaveLength(1);
   });
 
   it('does not name it if another stack is in the way', async () => {
@@ -62,8 +75,10 @@ describe('a folder that is gone from its node', () => {
   const NO_DEVICE = {
     startError: `failed to mount local volume: mount ${PATH}:/var/lib/docker/volumes/v/_data, flags: 0x1000: no such file or directory`,
   };
-  const file = (image: string, read_only: boolean): ComposeFile => ({
-    services: { web: { image, volumes: [{ type: 'bind', source: './uploads', target: '/uploads', read_only }] } },
+  const uploads = (read_only: boolean) =>
+    ({ type: 'bind', source: './uploads', target: '/uploads', read_only }) as const;
+  const file = (image: string, isReadOnly: boolean): ComposeFile => ({
+    services: { web: { image, volumes: [uploads(isReadOnly)] } },
     volumes: {},
   });
 

@@ -16,7 +16,11 @@ const READ_TIMEOUT_MS = 3_000;
  * Returns a function that takes the tasks of a backup run, and returns a progress note if the run waits for the
  * repository, or for a lock of it. It reads the task's log, because nothing else shows that.
  */
-export function repositoryWaits({ logs, clock, signal }: Connection): (tasks: readonly Task[]) => Promise<readonly string[]> {
+export function repositoryWaits({
+  logs,
+  clock,
+  signal,
+}: Connection): (tasks: readonly Task[]) => Promise<readonly string[]> {
   let reads = 0;
   let dueMs = clock.monotonicMs() + READ_PERIOD.factorMs;
   let waits: readonly string[] = [];

@@ -1,4 +1,17 @@
-import { isSwarmImage, nameOf, PlannedStep_Action, PlannedStep_Kind, stackOf, warningNotice, type DataLoss, type Notice, type PlannedStep, type Service, type StackItem, type StackPlan } from '../../../api/index.js';
+import {
+  isSwarmImage,
+  nameOf,
+  PlannedStep_Action,
+  PlannedStep_Kind,
+  stackOf,
+  warningNotice,
+  type DataLoss,
+  type Notice,
+  type PlannedStep,
+  type Service,
+  type StackItem,
+  type StackPlan,
+} from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import {
   emptyStack,

@@ -1,4 +1,12 @@
-import { INPUT_PARTS_LABEL, isSwarmImage, noteNotice, PlannedStep_ImageCause, shownNodeName, type Notice, type StackPlan } from '../../../api/index.js';
+import {
+  INPUT_PARTS_LABEL,
+  isSwarmImage,
+  noteNotice,
+  PlannedStep_ImageCause,
+  shownNodeName,
+  type Notice,
+  type StackPlan,
+} from '../../../api/index.js';
 import { Code, errorText, isSwarmError, NEVER, newId, oneLine, SwarmError, within } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';

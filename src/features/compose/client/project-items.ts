@@ -1,4 +1,17 @@
-import { containerOfSpec, ContainerSpec_PullOptionsSchema, create, imageOfSpec, nameOf, stackOf, warningNotice, withoutMesh, withPullOptions, type Annotations, type Notice, type StackItem } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  ContainerSpec_PullOptionsSchema,
+  create,
+  imageOfSpec,
+  nameOf,
+  stackOf,
+  warningNotice,
+  withoutMesh,
+  withPullOptions,
+  type Annotations,
+  type Notice,
+  type StackItem,
+} from '../../../api/index.js';
 import { argv, commandLine, errorText } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import { withExactImages, type FindImage } from '../../images/client/stack-images.js';

@@ -1,4 +1,13 @@
-import { create, noteNotice, VariableUseSchema, VariableUsesSchema, type Notice, type StackVariable, type VariableUse, type VariableUses } from '../../../api/index.js';
+import {
+  create,
+  noteNotice,
+  VariableUseSchema,
+  VariableUsesSchema,
+  type Notice,
+  type StackVariable,
+  type VariableUse,
+  type VariableUses,
+} from '../../../api/index.js';
 import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
 import { withPlainBraces } from '../../../specs/template-braces.js';
 import { swarmctlFor } from '../../manager-address.js';

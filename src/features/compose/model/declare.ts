@@ -1,4 +1,11 @@
-import { create, DeclaredStackSchema, noteNotice, type DeclaredStack, type Notice, type StackItem } from '../../../api/index.js';
+import {
+  create,
+  DeclaredStackSchema,
+  noteNotice,
+  type DeclaredStack,
+  type Notice,
+  type StackItem,
+} from '../../../api/index.js';
 import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { mountsVolume } from '../../data/model/index.js';
 import { asDeployed } from './as-deployed.js';

@@ -56,7 +56,8 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
     const remedy = 'to deploy what the registry has now, set pull_policy: always on a service with this image';
     if (digest === undefined)
       return [noteNotice(`${name} was deployed without a digest, so its tasks may differ: ${remedy}`)];
-    if (digest !== answer.digest) return [noteNotice(`the tag ${name} has moved, and the stack keeps its image: ${remedy}`)];
+    if (digest !== answer.digest)
+      return [noteNotice(`the tag ${name} has moved, and the stack keeps its image: ${remedy}`)];
     const movesSome = held.some(({ image }) => digestOf(image) !== digest);
     return movesSome ? [noteNotice(`the services with ${name} could run different images, so all get the newest`)] : [];
   }
@@ -70,11 +71,17 @@ export function imageRemarks(use: ImageUse, facts: ImageFacts, command: string):
         : [warningNotice(`${name} does not exist in its registry, so ${effect}: correct the name, or push it`)];
     case 'denied': {
       const remedy = `correct the name, or run ${command} registry login`;
-      return isKnown ? [] : [warningNotice(`the registry lacks ${name} or requires a login for it, so ${effect}: ${remedy}`)];
+      return isKnown
+        ? []
+        : [warningNotice(`the registry lacks ${name} or requires a login for it, so ${effect}: ${remedy}`)];
     }
     case 'failed':
       return hasNewUser && digest === undefined
-        ? [warningNotice(`no registry gave the digest of ${name}, so nodes may run different versions: ${answer.reason}`)]
+        ? [
+            warningNotice(
+              `no registry gave the digest of ${name}, so nodes may run different versions: ${answer.reason}`,
+            ),
+          ]
         : [];
     case 'unasked':
       return [];

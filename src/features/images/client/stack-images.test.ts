@@ -1,6 +1,17 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, IMAGE_LABEL, imageOfSpec, noticeLine, PlatformSchema, ServiceSchema, ServiceSpecSchema, StackItemSchema, timestampFromMs, type ServiceSpec } from '../../../api/index.js';
+import {
+  create,
+  IMAGE_LABEL,
+  imageOfSpec,
+  noticeLine,
+  PlatformSchema,
+  ServiceSchema,
+  ServiceSpecSchema,
+  StackItemSchema,
+  timestampFromMs,
+  type ServiceSpec,
+} from '../../../api/index.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { type ImageFacts } from './image-choice.js';
 import { plainName } from '../model/image-names.js';
@@ -35,7 +46,12 @@ async function deploy(file: Record<string, string>, deployed: readonly ServiceSp
   };
   const { items, messages } = await withExactImages(given, services, { find, command: 'swarmctl' });
   const specs = items.map(({ object }) => object.value as ServiceSpec);
-  return { specs, images: specs.map(({ task }) => imageOfSpec(task)), said: messages.map(noticeLine).join('\n'), asked };
+  return {
+    specs,
+    images: specs.map(({ task }) => imageOfSpec(task)),
+    said: messages.map(noticeLine).join('\n'),
+    asked,
+  };
 }
 
 const BOTH = { web: 'm:1', worker: 'm:1' };

@@ -1,4 +1,17 @@
-import { containerOfSpec, create, IMAGE_LABEL, imageOfSpec, msFromTimestamp, nameOf, noteNotice, PlacementSchema, type Notice, type Service, type ServiceSpec, type StackItem } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  create,
+  IMAGE_LABEL,
+  imageOfSpec,
+  msFromTimestamp,
+  nameOf,
+  noteNotice,
+  PlacementSchema,
+  type Notice,
+  type Service,
+  type ServiceSpec,
+  type StackItem,
+} from '../../../api/index.js';
 import { oneLine, shellWord } from '../../../base/index.js';
 import { chooseImage, imageRemarks, type ExactImage, type ImageFacts, type ImageUse } from './image-choice.js';
 import { digestOf, isImageOf, isSameImage, plainName } from '../model/image-names.js';
@@ -27,7 +40,7 @@ export async function withExactImages(
   const earlier = new Map(deployed.map((service) => [nameOf(service), service.spec]));
   const holders = holdersByName(deployed);
   const exact = new Map<ServiceSpec, ServiceSpec>();
-  const decide = async (name: string, users: readonly ServiceSpec[]): Promise<readonly string[]> => {
+  const decide = async (name: string, users: readonly ServiceSpec[]): Promise<readonly Notice[]> => {
     const use = useOf(name, users, holders.get(name) ?? []);
     const facts = await find(use, containerOfSpec(users[0]?.task)?.pullOptions?.registryAuth ?? '');
     const chosen = chooseImage(use, facts);
@@ -123,7 +136,9 @@ function renewalNotes(name: string, services: readonly string[], command: string
   if (services.length === 0) return [];
   const remedy = `other nodes get it by ${command} image push ${shellWord(name)}, or with pull_policy: never`;
   return [
-    noteNotice(`the tag ${name} has moved on the manager, so ${services.toSorted().join(', ')} get new tasks: ${remedy}`),
+    noteNotice(
+      `the tag ${name} has moved on the manager, so ${services.toSorted().join(', ')} get new tasks: ${remedy}`,
+    ),
   ];
 }
 
