@@ -226,15 +226,20 @@ export class Program {
           'members of the group docker can use the docker command, where swarmd serves it with --engine-api',
       );
     }
-    // A computer without the docker command has no contexts.
-    const contexts = await this.#world
-      .openMachines?.()
-      .then((workstation) => workstation.contexts(this.#world.signal))
-      .catch(() => []);
     const remedy =
-      `start swarmd, or ${otherManagerRemedy(contexts ?? [])}; ` +
+      `start swarmd, or ${otherManagerRemedy(await this.#contexts())}; ` +
       'a running swarmd has no control socket while it is a worker, locked or in no swarm, or has a damaged log (see docker info)';
     return new Error(`no manager listens at ${socket} (${cause}): ${remedy}`);
+  }
+
+  /** The docker contexts of this computer, for a hint. It has none if it lacks the docker command. */
+  async #contexts(): Promise<readonly string[]> {
+    try {
+      const workstation = await this.#world.openMachines?.();
+      return (await workstation?.contexts(this.#world.signal)) ?? [];
+    } catch {
+      return [];
+    }
   }
 
   async #report(error: unknown, args: readonly string[]): Promise<number> {
