@@ -1,6 +1,8 @@
 import {
   isSwarmImage,
   nameOf,
+  nodeName,
+  noteNotice,
   PlannedStep_Action,
   PlannedStep_Kind,
   stackOf,
@@ -9,10 +11,12 @@ import {
   type Notice,
   type PlannedStep,
   type Service,
+  type ServiceSpec,
   type StackItem,
   type StackPlan,
 } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { listOf, refusal } from '../../../base/index.js';
+import { directoryMounts } from '../../data/model/index.js';
 import {
   emptyStack,
   planDeployment,
@@ -35,6 +39,7 @@ import { describeProject } from '../model/found-projects.js';
 import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
+import { projectNodeIdOf } from '../model/placement.js';
 import { namedServicesOf } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { stackText, withImages } from '../model/stack-file.js';
@@ -324,7 +329,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
   const deployed = deployTarget.services.filter(({ spec }) => stackOf(spec) === stack);
   const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
-  let { steps } = planned.plan;
+  let steps = withoutBoundDirectories(planned.plan.steps, specs, translated);
   const unshared = deps.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
   if (deps.services !== undefined) {
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
@@ -347,6 +352,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       ...messages,
       ...variables.notes,
       ...notes,
+      ...(steps.some((step) => step.losses.length > 0) ? absentFileNotes(translated) : []),
       ...[...translated.warnings, ...losses, ...unshared].map(warningNotice),
     ],
   };
@@ -360,6 +366,39 @@ function withImageCauses(stackPlan: StackPlan, stack: string, built: BuiltImages
     return isUpdated ? { ...step, imageCauses: [...(causes.get(step.name) ?? [])] } : step;
   });
   return { ...stackPlan, steps };
+}
+
+/**
+ * Takes back the leader's warnings about directories that stay in use through the volume of a folder. The leader cannot
+ * know that, because the client binds these volumes only after the plan.
+ */
+function withoutBoundDirectories(
+  steps: PlannedStep[],
+  specs: readonly ServiceSpec[],
+  { folders, deployTarget }: TranslatedProject,
+): PlannedStep[] {
+  const node = deployTarget.nodes.find(({ id }) => id === projectNodeIdOf(deployTarget));
+  if (node === undefined || folders.bound.length === 0) return steps;
+  const directoryOf = (volume: string): string => folders.bound.find((one) => one.volume === volume)?.directory ?? '';
+  const bound = directoryMounts(specs, node, directoryOf).filter(({ volume }) => volume !== undefined);
+  const staysInUse = ({ name, hostname }: DataLoss): boolean =>
+    hostname === nodeName(node) && bound.some(({ directory }) => directory === name);
+  return steps.map((step) => {
+    const texts = step.losses.filter(staysInUse).map(({ text }) => text);
+    const others = (all: readonly string[]): string[] => all.filter((text) => !texts.includes(text));
+    return {
+      ...step,
+      losses: step.losses.filter((loss) => !staysInUse(loss)),
+      risks: others(step.risks),
+      plan: step.plan && { ...step.plan, warnings: others(step.plan.warnings) },
+    };
+  });
+}
+
+/** A file may have been deleted on purpose, so it is named only as a possible cause of a loss. */
+function absentFileNotes({ opened: { absentFiles = [] } }: TranslatedProject): readonly Notice[] {
+  if (absentFiles.length === 0) return [];
+  return [noteNotice(`this checkout lacks ${listOf(absentFiles)}, which the project had under Compose`)];
 }
 
 /** Adds the losses that only the client has found to the plan's last service, unless the leader has named them too. */

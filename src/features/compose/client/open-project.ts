@@ -36,7 +36,7 @@ import type { CheckoutPaths } from '../model/node-files.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
-import { checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
+import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
 import { adoptVariables } from './import-variables.js';
@@ -56,6 +56,8 @@ export interface OpenedProject {
   readonly takeover?: { readonly found: FoundProject; readonly matches: readonly MatchedContainer[] };
   /** The running Compose projects that may be the project which is being deployed. Empty in a takeover. */
   readonly candidates: readonly FoundProject[];
+  /** The Compose files that the project had before its takeover, and that this checkout lacks. */
+  readonly absentFiles?: readonly string[];
   /** The variables from the node's env files, which a takeover stores in the swarm. */
   readonly variables: StackVariable[];
   /** The env files to record in the swarm, so that the next deployment notices if it lacks one. */
@@ -243,13 +245,15 @@ async function openWithoutTakeover(
   project: Project,
   deployTarget: DeployTarget,
   remarks: Remarks,
-): Promise<Pick<OpenedProject, 'project' | 'targetFacts'>> {
+): Promise<Pick<OpenedProject, 'project' | 'targetFacts' | 'absentFiles'>> {
   const { adopted, inventory = [] } = deployTarget;
   if (adopted !== undefined) {
-    if (adopted.composeFiles.length > 0) noteUnreadFiles(adopted.composeFiles, await checkoutOf(deps), remarks);
+    const checkout = adopted.composeFiles.length > 0 ? await checkoutOf(deps) : undefined;
+    if (checkout !== undefined) noteUnreadFiles(adopted.composeFiles, checkout, remarks);
+    const absentFiles = checkout === undefined ? [] : absentComposeFiles(adopted.composeFiles, checkout);
     const targetFacts = projectNodeAt(deployTarget, adopted);
     const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, adopted.binds.length > 0);
-    return { project: withAdopted(project, adopted, paths, remarks), targetFacts };
+    return { project: withAdopted(project, adopted, paths, remarks), targetFacts, absentFiles };
   }
   const names = [project.name, posix.basename(deployTarget.directory).toLowerCase()];
   const nodesWithProject = inventory.filter((node) =>

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Remarks } from './remarks.js';
-import { checkComposeFiles, noteUnreadFiles, type ComposeFiles } from './takeover-files.js';
+import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from './takeover-files.js';
 
 /** A checkout in /home/app. `read` is undefined for standard input. */
 function checkout(read: readonly string[] | undefined, others: readonly string[] = []): ComposeFiles {
@@ -63,4 +63,10 @@ it('reminds a later deployment of a file only while the checkout has it', () => 
     expect.stringContaining('from prod.yaml: to keep that, deploy with --file compose.yaml --file prod.yaml'),
   ]);
   expect(notesWith(checkout(['compose.yaml']))).toEqual([]);
+});
+
+it('lists the files of the takeover that the checkout lacks', () => {
+  const paths = ['/srv/app/compose.yaml', '/srv/app/prod.yaml'];
+  expect(absentComposeFiles(paths, checkout(['compose.yaml']))).toEqual(['prod.yaml']);
+  expect(absentComposeFiles(paths, checkout(['compose.yaml'], ['prod.yaml']))).toEqual([]);
 });

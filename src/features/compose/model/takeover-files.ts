@@ -69,6 +69,14 @@ export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles
   }
 }
 
+/** The Compose files that the containers were created from, and that this checkout does not have. */
+export function absentComposeFiles(paths: readonly string[], checkout: ComposeFiles): readonly string[] {
+  if (checkout.read === undefined) return [];
+  return usedFiles(paths, checkout).flatMap(({ here, isRead }) =>
+    isRead || checkout.exists(here) ? [] : shownPath(here, checkout),
+  );
+}
+
 /**
  * Maps the paths of the Compose files on the node to paths in this checkout, relative to the folder of the first file.
  * A file outside that folder is matched by its base name.

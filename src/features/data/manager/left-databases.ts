@@ -30,6 +30,7 @@ import {
   volumePatterns,
   VolumeUsers,
   withUses,
+  writtenDirectories,
 } from '../model/index.js';
 
 /**
@@ -124,12 +125,31 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
   }
   const drop = remedy('if you do not need those data:', forget);
   const what = `${server.service} has left its database in ${place}`;
-  if (successor !== undefined && isOlder(tx, successor, volume)) {
-    const why = `it is back on ${successor}, and what it wrote meanwhile is only in ${volume}`;
+  const earlierPlace = placeReturnedTo(tx, unused);
+  if (earlierPlace !== undefined) {
+    const why = `it is back on ${earlierPlace}, and what it wrote meanwhile is only in ${volume}`;
     const copy = `to copy that out, mount ${volume} in a second database service`;
     return { what, why, ...remedy(copy, goBackAdvice(tx, unused, 'to use it again'), drop), isMeant: false };
   }
   return { what, why: reasonOf(unused), ...remedy(goBackAdvice(tx, unused, 'to go back'), drop), isMeant: false };
+}
+
+/** The volume or directory that the service has now, if it has also had it before the volume that it has left. */
+function placeReturnedTo(tx: ReadTransaction, { record, server, service, successor }: UnusedDatabase): string | undefined {
+  if (successor !== undefined) return isOlder(tx, successor, record.volume) ? successor : undefined;
+  const directory = service && directoryAt(service, server.target);
+  if (directory === undefined) return undefined;
+  const versions = revisionsOf(tx, server.stack)
+    .flatMap((revision) => servicesIn(revision))
+    .filter((version) => nameOf(version) === server.service);
+  const firstWithVolume = versions.findIndex((version) => mountsVolume(version, record.volume));
+  const earlier = versions.slice(0, Math.max(firstWithVolume, 0));
+  return earlier.some((version) => directoryAt(version, server.target) === directory) ? directory : undefined;
+}
+
+/** The directory of its node that the service mounts for writing at a path. */
+function directoryAt({ spec }: Pick<Service, 'spec'>, path: string): string | undefined {
+  return writtenDirectories(spec).find(({ target }) => target === path)?.directory;
 }
 
 function reasonOf({ record, server, service, successor }: UnusedDatabase): string {
@@ -141,6 +161,8 @@ function reasonOf({ record, server, service, successor }: UnusedDatabase): strin
   if (mount !== undefined) return `it now uses ${mount.directory} of the volume, not ${server.serverDirectory}`;
   if (successor !== undefined && successor !== record.volume)
     return `it now uses ${successor}, which has different files`;
+  const directory = directoryAt(service, server.target);
+  if (directory !== undefined) return `it now uses ${directory} of its node`;
   return mountsVolume(service, record.volume)
     ? 'it can no longer write to the volume'
     : 'it no longer mounts the volume, and what it writes now may end with its task';

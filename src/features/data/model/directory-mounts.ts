@@ -2,7 +2,7 @@
 // and a bind mount may lead there too. These functions compare mounts by their directories.
 import { posix } from 'node:path';
 
-import { containerOfSpec, Mount_Type, nameOf, stackOf, type Node, type ServiceSpec } from '../../../api/index.js';
+import { containerOfSpec, Mount_Type, nameOf, stackOf, type Mount, type Node, type ServiceSpec, type TaskSpec } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { mayRunOn } from '../../../specs/constraints.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
@@ -11,6 +11,13 @@ import { dataRecord } from './data-records.js';
 import { cleanPath } from './databases.js';
 import { volumeStorage } from './local-volumes.js';
 import type { VolumeInstance } from './seen-volumes.js';
+
+/** Paths that services mount to reach their node's kernel, engine or clock, often without `:ro`. They hold no data. */
+const SYSTEM_PATHS = [
+  /^\/(proc|sys|dev|run|var\/run|(usr\/)?lib\/modules|var\/lib\/docker\/containers)(\/|$)/,
+  /^\/(|tmp|tmp\/\.X11-unix|etc\/(localtime|timezone|machine-id)|var\/lib\/docker(\/volumes)?)$/,
+  /\.sock(et)?$/,
+];
 
 /** How a service of a stack mounts a directory of a node. */
 export interface DirectoryMount {
@@ -37,8 +44,7 @@ export function directoryMounts(
     if (stack === undefined || !isDeclared({ spec })) return [];
     const mounts = (containerOfSpec(spec.task)?.mounts ?? []).flatMap((mount) => {
       const { type, source, target, readonly, volumeOptions } = mount;
-      const { name, options } = volumeOptions?.driverConfig ?? {};
-      const device = volumeStorage(name, options) === 'bound' ? options?.['device'] : undefined;
+      const device = deviceOf(mount);
       const volume = type === Mount_Type.VOLUME && device === undefined ? source : undefined;
       const root = volume === undefined ? (device ?? source) : directoryOf(volume);
       if (!root.startsWith('/')) return [];
@@ -47,6 +53,24 @@ export function directoryMounts(
     });
     return mounts.length > 0 && mayRunOn(node, spec.task?.placement?.constraints) ? mounts : [];
   });
+}
+
+/** The paths of its node that a spec names, and in which its tasks may keep data. */
+export function writtenDirectories(
+  spec: { readonly task?: TaskSpec | undefined } | undefined,
+): readonly Pick<DirectoryMount, 'directory' | 'target'>[] {
+  return (containerOfSpec(spec?.task)?.mounts ?? []).flatMap((mount) => {
+    const root = mount.type === Mount_Type.BIND ? mount.source : deviceOf(mount);
+    if (mount.readonly || root?.startsWith('/') !== true) return [];
+    const directory = posix.resolve(root, mount.volumeOptions?.subpath ?? '');
+    return SYSTEM_PATHS.some((path) => path.test(directory)) ? [] : { directory, target: cleanPath(mount.target) };
+  });
+}
+
+/** The directory to which the options of a volume bind it. */
+function deviceOf({ volumeOptions }: Mount): string | undefined {
+  const { name, options } = volumeOptions?.driverConfig ?? {};
+  return volumeStorage(name, options) === 'bound' ? options?.['device'] : undefined;
 }
 
 /**

@@ -4,6 +4,7 @@ import { isDeclared } from '../../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
 import {
   byLastUse,
+  cleanPath,
   dataRecord,
   dataRecords,
   declaresMountAt,
@@ -15,6 +16,7 @@ import {
   volumesOfPattern,
   volumeSwitches,
   VolumeUsers,
+  writtenDirectories,
   type LossAdvice,
 } from '../../../data/model/index.js';
 import { folderVolumesOf } from '../../../data/model/sent-files.js';
@@ -23,7 +25,7 @@ import { writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 
 /** A service, and the service that does its work after the change. The two differ if it is renamed. */
-interface Succession {
+export interface Succession {
   readonly old: Service;
   readonly next: Service;
 }
@@ -67,7 +69,7 @@ export function unusedKeptVolumes(change: Change): readonly Problem[] {
 }
 
 /** A new service counts as the successor of a removed one if it mounts a volume at the same path, or runs its image. */
-function successions(change: Change): readonly Succession[] {
+export function successions(change: Change): readonly Succession[] {
   const written = writtenServices(change).filter(({ next }) => keepsRunning(next));
   const remaining = new Set(change.after.map(({ id }) => id));
   const removed = change.before.filter((service) => !remaining.has(service.id) && keepsRunning(service));
@@ -82,7 +84,7 @@ function successions(change: Change): readonly Succession[] {
 }
 
 /** Jobs, such as those of backups, may still mount a volume that the application has left. */
-function keepsRunning(service: Service): boolean {
+export function keepsRunning(service: Service): boolean {
   return isDeclared(service) && !isJob(service) && service.spec?.annotations?.labels[CRON_LABEL] === undefined;
 }
 
@@ -119,20 +121,26 @@ function lossesOf(change: Change, { old, next }: Succession, volume: string): re
     const loss = leftCopy(change, record, outcome, remedy);
     return loss === undefined ? [] : [{ service, text: loss.text, loss: { ...loss, isUncertain: true } }];
   }
-  const pattern = plainMounts(old).find((mount) => slotOfVolume(mount.volume, volume) !== undefined)?.volume;
+  const { volume: pattern, target = '' } =
+    plainMounts(old).find((mount) => slotOfVolume(mount.volume, volume) !== undefined) ?? {};
   const advice = adviceFor(change, service, pattern ?? volume);
   const switches = old.id === next.id ? volumeSwitches(old, next.spec, facts) : [];
-  const outcome = switches.find(({ oldVolume }) => oldVolume === pattern)?.text ?? `${service} continues without it`;
+  const { directory } = writtenDirectories(next.spec).find((one) => one.target === cleanPath(target)) ?? {};
+  const instead = directory === undefined ? 'continues without it' : `changes to ${directory} of its node`;
+  const outcome = switches.find(({ oldVolume }) => oldVolume === pattern)?.text ?? `${service} ${instead}`;
   return [...(isWritten ? nodeIds : [])]
     .flatMap((nodeId) => leftCopy(change, { volume, nodeId }, outcome, advice) ?? [])
     .map((loss) => ({ service, text: loss.text, loss }));
 }
 
-function adviceFor({ kind }: Change, service: string, pattern: string): LossAdvice | undefined {
-  if (kind === 'update') {
-    return { text: 'to return to it', command: commandLine(argv`swarmctl service rollback ${service}`) };
-  }
-  if (kind !== 'deployment') return undefined;
+/** The command that undoes the update of one service. Undefined for other changes. */
+export function rollbackAdvice({ kind }: Change, service: string): LossAdvice | undefined {
+  if (kind !== 'update') return undefined;
+  return { text: 'to return to it', command: commandLine(argv`swarmctl service rollback ${service}`) };
+}
+
+function adviceFor(change: Change, service: string, pattern: string): LossAdvice | undefined {
+  if (change.kind !== 'deployment') return rollbackAdvice(change, service);
   const place = folderOfAnyStack(pattern) === undefined ? "the volume's key" : 'the folder in x-swarmkit-folders';
   return { text: `to keep it, mount it as before, or write "name: ${pattern}" under ${place}`, command: '' };
 }

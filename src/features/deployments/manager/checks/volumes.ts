@@ -7,13 +7,14 @@ import {
   withUses,
 } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
+import { leftDirectories } from './left-directories.js';
 import { leftVolumes, unusedKeptVolumes } from './left-volumes.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
 
 /**
  * Warns if a service would mount a different volume in place of its current one, or would stop using the volume that
- * holds its database without getting another. It also names each copy that is left behind.
+ * holds its database without getting another. It also names each copy and each directory that is left behind.
  */
 export function changedVolumes(change: Change): readonly Problem[] {
   const switches = writtenServices(change).flatMap(({ name, old, next }) =>
@@ -24,6 +25,7 @@ export function changedVolumes(change: Change): readonly Problem[] {
     ...switches,
     ...left,
     ...leftVolumes(change),
+    ...leftDirectories(change),
     ...unusedKeptVolumes(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
