@@ -32,6 +32,7 @@ import {
   type VolumeInstance,
 } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
+import { lossesOfMappings } from '../model/handback-mappings.js';
 import {
   placeholdersOf,
   locateProject,
@@ -58,6 +59,7 @@ type PlanDeps = Pick<DataDeps, 'obstacleOn' | 'lastBackups'>;
 export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAnswers, deps: PlanDeps): HandbackPlan {
   const data = stackData(tx, stack, answers, deps);
   const location = locateProject(data);
+  const hostname = nodeName(tx, location.nodeId);
   // A volume counts as existing if its node has it, or has not answered and so may have it.
   const existing = data.volumes.filter(
     ({ record, copies }) => copies.has(record.nodeId) || answers.failures.has(record.nodeId),
@@ -81,7 +83,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
   const missing = data.volumes.filter((stackVolume) => !existing.includes(stackVolume) && !stackVolume.record.isNew);
   return create(HandbackPlanSchema, {
     ...location,
-    hostname: nodeName(tx, location.nodeId),
+    hostname,
     isAdopted: data.adopted !== undefined,
     moves: typeof moves === 'string' ? [] : moves,
     // A folder is delivered before the folders inside it, because its delivery sets aside everything that it contains.
@@ -100,10 +102,13 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
       ...(data.services.length === 0 ? placeholders.flatMap(ambiguousNameWarning) : []),
     ],
     unseenVolumes: existing.flatMap(({ record }, at) => (typeof outcomes[at] === 'string' ? record.volume : [])),
-    losses: lossesOfFellows(
-      tx,
-      missing.map(({ record }) => record.volume),
-    ),
+    losses: [
+      ...lossesOfFellows(
+        tx,
+        missing.map(({ record }) => record.volume),
+      ),
+      ...lossesOfMappings({ ...data, volumes: existing }, location, hostname),
+    ],
     notes: notesOn(tx, data, deps),
     setsCopiesAside: true,
     composeFiles: data.adopted?.composeFiles ?? [],
