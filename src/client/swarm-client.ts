@@ -286,9 +286,9 @@ export class SwarmClient implements Client {
     }).catch((error: unknown) => {
       throw clientErrorOf(error, seen);
     });
-    const conflicts = (await conflictNotes(connection, seen.stack)).map(noticeLine);
-    for (const text of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))])
-      await this.#writer.note(oneLine(text));
+    const conflicts = await conflictNotes(connection, seen.stack);
+    for (const notice of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))])
+      await this.#writer.note(oneLine(noticeLine(notice)));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
     const { failedTasks } = await examineFailure(connection, ended);

@@ -1,4 +1,4 @@
-import { noticeInLine, type Notice } from '../../api/index.js';
+import type { Notice } from '../../api/index.js';
 import { Code, isSwarmError, oneLine } from '../../base/index.js';
 import { conflictNotes } from '../../client/text/conflicts.js';
 import { ManagerSilent } from '../../features/connection.js';
@@ -8,7 +8,7 @@ import { Failure } from './render/report.js';
 import type { Session } from './session.js';
 
 export async function tellLeftDatabases(session: Session, subject: Subject): Promise<void> {
-  await show(session, (await readLeftDatabaseNotes(session, subject)).map(noticeInLine));
+  await show(session, await readLeftDatabaseNotes(session, subject));
 }
 
 /** The same after waiting for a change, even one that has failed, and for a stack also the conflicts in its files. */
@@ -21,7 +21,7 @@ export async function endingWithLeftDatabases(session: Session, subject: Subject
       error instanceof Failure || isSwarmError(error, Code.ABORTED) || isSwarmError(error, Code.DEADLINE_EXCEEDED);
     if (!isVerdict || error instanceof ManagerSilent) throw error;
     await show(session, await conflicts());
-    await show(session, leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject).map(noticeInLine));
+    await show(session, leftDatabaseNotes(await recordedVolumes(session).catch(() => []), subject));
     throw error;
   }
   await show(session, await conflicts());

@@ -43,7 +43,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): Told |
       return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
     }
     case 'left-behind':
-      return [event.lines.map(oneLine).join('\n  '), ...event.losses.map(({ text }) => warningNotice(oneLine(text)))];
+      return [...event.notices, ...event.losses.map(({ text }) => warningNotice(oneLine(text)))];
     case 'takeover-ready':
       return oneLine(`stopping ${event.project}`);
     case 'not-built':

@@ -36,7 +36,7 @@ import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { lossesOfEmptyMembers } from '../model/empty-members.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { describeProject } from '../model/found-projects.js';
-import { discardLosses, largeFilesObstacle, leftBehindLines, type LargeFiles } from '../model/left-behind.js';
+import { discardLosses, largeFilesObstacle, leftBehindNotices, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { neededServices, unsharedValues } from '../model/named-services.js';
 import { projectNodeIdOf } from '../model/placement.js';
@@ -258,8 +258,8 @@ async function reportData(deps: ProjectDeps, prepared: TranslatedProject, items:
     await report({ kind: 'takeover-planned', project: describeProject(found), differences });
     await refuseObstacles(deps, project.name, remarks);
     const { hostname } = found.node;
-    const lines = leftBehindLines(matches, hostname, flags.largeFiles);
-    await report({ kind: 'left-behind', lines, losses: discardLosses(matches, hostname, flags.largeFiles) });
+    const notices = leftBehindNotices(matches, hostname, flags.largeFiles);
+    await report({ kind: 'left-behind', notices, losses: discardLosses(matches, hostname, flags.largeFiles) });
   }
   const created = directories.filter((path) => !docker.exists(path));
   const origins = dataOrigins(project, { ...prepared, bound: folders.bound, created });

@@ -59,8 +59,8 @@ export type ComposeEvent =
   | { readonly kind: 'data-origins'; readonly origins: readonly string[] }
   /** A takeover was planned. `project` describes the Compose project, with its name, folder and node. */
   | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
-  /** What the stack does not get from the containers that it takes over. The first line is a heading. */
-  | { readonly kind: 'left-behind'; readonly lines: readonly string[]; readonly losses: readonly DataLoss[] }
+  /** What the stack does not get from the containers that it takes over. */
+  | { readonly kind: 'left-behind'; readonly notices: readonly Notice[]; readonly losses: readonly DataLoss[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }
   | { readonly kind: 'not-built'; readonly services: readonly string[] }
   /** These services keep their deployed image, because the new build had the same inputs. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ComposeContainerSchema, ContainerDetailsSchema, create, type OwnFiles } from '../../../api/index.js';
-import { discardedOf, discardLosses, largeFilesObstacle, leftBehindLines } from './left-behind.js';
+import { ComposeContainerSchema, ContainerDetailsSchema, create, Notice_Kind, type OwnFiles } from '../../../api/index.js';
+import { discardedOf, discardLosses, largeFilesObstacle, leftBehindNotices, type LargeFiles } from './left-behind.js';
 
 const GIB = 2 ** 30;
 
@@ -32,6 +32,10 @@ it('discards only what is large, and only by choice', () => {
     expect(discardedOf(ALL, choice)).toEqual({ discardedFiles: [], discardedLogs: [] });
 });
 
+function leftBehindLines(all: typeof ALL, hostname: string, choice: LargeFiles): readonly string[] {
+  return leftBehindNotices(all, hostname, choice).flatMap(({ text }) => text.split('\n  '));
+}
+
 it('says in the plan what each choice means', () => {
   const without = 'web: the stack starts without its files in /srv/ledger';
   expect(leftBehindLines(ALL, 'w1', undefined)).toEqual([
@@ -58,7 +62,7 @@ it('warns of what is discarded, and names the files if the node has measured the
 });
 
 it('promises nothing of an older node', () => {
-  expect(leftBehindLines([takeoverContainers('web')], 'w1', undefined)).toEqual([
-    expect.stringMatching(/discarded; upgrade w1/),
+  expect(leftBehindNotices([takeoverContainers('web')], 'w1', undefined)).toMatchObject([
+    { kind: Notice_Kind.WARNING, text: expect.stringMatching(/^the containers' .* discarded; upgrade w1/) },
   ]);
 });

@@ -2,11 +2,14 @@ import {
   create,
   DataLoss_Fate,
   DataLossSchema,
+  plainNotice,
+  warningNotice,
   type DataLoss,
+  type Notice,
   type OwnFiles,
   type TakeoverRequest,
 } from '../../../api/index.js';
-import { humanSize, listOf } from '../../../base/index.js';
+import { humanSize, listOf, oneLine } from '../../../base/index.js';
 import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../adoption/model/own-files.js';
 import { lackingDirectories } from '../../adoption/model/written-directories.js';
 import { cleanPath } from '../../data/model/index.js';
@@ -57,23 +60,24 @@ export function discardedOf(
 }
 
 /**
- * The lines with which the plan tells what the stack does not get from Compose's containers. The first line is a
- * heading.
+ * Tells in the plan what the stack does not get from Compose's containers. The first notice has a heading, and further
+ * lines with details.
  */
-export function leftBehindLines(
+export function leftBehindNotices(
   all: readonly RemovedContainer[],
   hostname: string,
   choice: LargeFiles,
-): readonly string[] {
+): readonly Notice[] {
   const isOlderNode = all.some(({ details }) => details.ownFiles === undefined);
   const heading = isOlderNode
-    ? `warning: the containers' logs and files outside volumes are discarded; upgrade ${hostname} first to keep them`
+    ? `the containers' logs and files outside volumes are discarded; upgrade ${hostname} first to keep them`
     : `the containers' logs and files outside volumes are set aside on ${hostname}, in volumes CONTAINER.swarmkit-old-TIME`;
   const open = largeFilesObstacle(all, choice);
+  const lines = [heading, ...all.flatMap(linesOf), ...(open === undefined ? [] : [`you have to choose, because ${open}`])];
+  const text = lines.map(oneLine).join('\n  ');
   return [
-    heading,
-    ...all.flatMap(linesOf),
-    ...(open === undefined ? spaceWarning(all, hostname, choice) : [`you have to choose, because ${open}`]),
+    isOlderNode ? warningNotice(text) : plainNotice(text),
+    ...(open === undefined ? spaceWarning(all, hostname, choice) : []),
   ];
 }
 
@@ -125,7 +129,7 @@ function discardedFilesText({ filesBytes, keepsSmallFiles, discardablePaths }: O
  * Warns if the node lacks the space to set the containers' files and logs aside. That is only a warning, because the
  * takeover succeeds without these copies.
  */
-function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): string[] {
+function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice: LargeFiles): Notice[] {
   const sizes = all.flatMap(({ details }) => details.ownFiles ?? []);
   const kept = sizes.flatMap(({ filesBytes, logBytes }) =>
     choice === 'discard'
@@ -135,8 +139,8 @@ function spaceWarning(all: readonly RemovedContainer[], hostname: string, choice
   const neededBytes = spaceFor(kept.reduce((sum, bytes) => sum + bytes, 0));
   const freeBytes = sizes[0]?.freeBytes ?? Infinity;
   if (freeBytes >= neededBytes) return [];
-  const lack = `that may need ${sizeText(neededBytes)}, and ${hostname} has ${sizeText(freeBytes)} free`;
-  return [`warning: ${lack}; a container stays, stopped, until its copy fits`];
+  const lack = `setting those files aside may need ${sizeText(neededBytes)}, and ${hostname} has ${sizeText(freeBytes)} free`;
+  return [warningNotice(oneLine(`${lack}; a container stays, stopped, until its copy fits`))];
 }
 
 function hasLargeFiles(sizes: OwnFiles | undefined): sizes is OwnFiles {
