@@ -88,6 +88,28 @@ describe('a directory of the node', () => {
   });
 });
 
+describe('a container without a service in the files', () => {
+  it.each([
+    ['pg', 'other', true],
+    ['pg', 'pg', false],
+  ])('with "%s" has its volume named if the renamed service lacks it: "%s"', async (live, written, isLeft) => {
+    const { swarm, deploy } = await begin(live);
+    const file = swarm.checkOut(checkoutWith(written, 'store'));
+    const { text } = await swarm.run(`stack deploy shop --adopt=app0 --plan --file ${file}`);
+    expect(text.replaceAll(/\s+/g, ' ')).toContain('if store is its new name, keep db for the takeover');
+    await swarm.cluster.wait(swarm.compose('w2').stop(swarm.container('w2', 'db')?.id ?? ''));
+    const said = await deploy(written, '--adopt=app0 --plan', 'store');
+    expect(/warning: app0_pg on w2 .* store starts without it, although app0-db-1 has it/.test(said)).toBe(isLeft);
+  });
+
+  it('is told apart if it is from another folder of the same name', async () => {
+    const { swarm } = await begin('pg');
+    await swarm.composeUp('w2', checkoutWith('', 'cache'), '/srv/other/app0');
+    const { text } = await swarm.run(`stack deploy shop --adopt=app0 --file ${swarm.checkOut(checkoutWith('pg'))}`);
+    expect(text.replaceAll(/\s+/g, ' ')).toContain('started in /srv/other/app0, not in /srv/app0; if that is another');
+  });
+});
+
 describe('the way back to Compose', () => {
   it.each([
     ['up', 'files', 'write "name: app0_up" under the volume files'],

@@ -37,6 +37,7 @@ import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
+import { noteVolumesOfRenamed } from '../model/unmatched-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { isInRegistry } from './image-sources.js';
 import { adoptVariables } from './import-variables.js';
@@ -198,8 +199,10 @@ async function openForTakeover(
   const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, true);
   const writableSources = projectNode.isRemote ? await compose.writableSources() : [];
   const adopted = adoptionOf(project, found, matches, { ...paths, writableSources }, remarks);
+  const withKeptData = withAdopted(project, adopted, paths, remarks);
+  noteVolumesOfRenamed(withKeptData, containers, found.node.nodeId, remarks);
   return {
-    project: withAdopted(project, adopted, paths, remarks),
+    project: withKeptData,
     targetFacts: { ...targetFacts, adopted },
     takeover: { found, matches },
     candidates: [],

@@ -34,7 +34,9 @@ export async function checkHeldPorts(
   const keyOf = (service: string): string => `services.${service.slice(stack.length + 1)}.ports`;
   for (const { service, text } of verdict.warnings) remarks.note('held-port', keyOf(service), text);
   for (const conflict of verdict.conflicts) {
-    const takeovers = [...new Set(conflict.holders.map(({ project }) => project).filter(Boolean))].map(
+    // A deployment takes over only one project.
+    const holders = deployTarget.takeoverContainers === undefined ? conflict.holders : [];
+    const takeovers = [...new Set(holders.map(({ project }) => project).filter(Boolean))].map(
       (project) =>
         `if ${project} is this project, take it over with ${commandLine([...argv`swarmctl stack deploy ${stack}`, `--adopt=${project}`])}`,
     );

@@ -8,7 +8,6 @@ import {
   type ContainerDetails,
   type ContainerDetails_ComposeFile,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
@@ -22,6 +21,7 @@ import { digestAt, digestInCheckout, hasFilesAt, type CheckoutPaths } from './no
 import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 import { swarmName } from './swarm-names.js';
+import { unmatchedObstacle } from './unmatched-containers.js';
 
 /** A container that Compose has created, together with the project's service that will replace it in a takeover. */
 export interface MatchedContainer {
@@ -51,11 +51,7 @@ export function matchContainers(
     const service = project.services[name];
     if (service !== undefined && !container.isOneOff)
       return { namedService: { name, service, project }, container, details };
-    const cause = container.isOneOff
-      ? 'it is from docker compose run: wait for its end'
-      : `its service ${container.service} is not in these files: add its --profile or --file`;
-    const stop = commandLine(argv`docker stop ${container.name}`);
-    if (container.isRunning) remarks.refuse(`container ${container.name}`, `${cause}, or run ${stop} on its node`);
+    if (container.isRunning) remarks.refuse(`container ${container.name}`, unmatchedObstacle(project, details, all));
     return [];
   });
   return matches.toSorted((a, b) => Number(b.container.isRunning) - Number(a.container.isRunning));
