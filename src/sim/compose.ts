@@ -92,6 +92,7 @@ export class SimCompose {
 
   /** `docker compose up -d`. It starts the services in their order, and replaces containers whose service has changed. */
   async up(project: SimProject, directory: string): Promise<void> {
+    this.volumes.envFiles.set(`${directory}/compose.yaml`, JSON.stringify(project));
     for (const [service, config] of Object.entries(project.services)) {
       const old = this.containersOf(project.name).find((container) => container.service === service);
       const isCurrent = old !== undefined && JSON.stringify(old.config) === JSON.stringify(config);

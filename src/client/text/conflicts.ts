@@ -26,6 +26,9 @@ export const CONFLICT_WORDS = {
   },
 } as const;
 
+/** Ends the last warning. As a note, it would be shown before the warnings. */
+const DISCARD_ADVICE = '; to leave a file as it is and end its warning, use --discard instead of --take';
+
 /** The last lines of a deployment. One that was made does not fail because this question does. */
 export async function conflictNotes(connection: Connection, stack: string): Promise<readonly Notice[]> {
   try {
@@ -35,17 +38,12 @@ export async function conflictNotes(connection: Connection, stack: string): Prom
     const lines = open.map((conflict) => {
       const { id, path, kept, folder } = conflict;
       const what = `${path}${hasNodes ? ` on ${folder.hostname}` : ''} ${CONFLICT_WORDS[kept].happened}`;
+      const otherChoice = conflict === open.at(-1) ? DISCARD_ADVICE : '';
       return warningNotice(
-        `${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}`,
+        `${what} ${conflictAge(connection, conflict)}, ${CONFLICT_WORDS[kept].cause}: ${CONFLICT_WORDS[kept].take}, run ${conflictsCommandLine(stack, '--take', id)}${otherChoice}`,
       );
     });
-    return [
-      ...problems.map((problem) => warningNotice(`${problem}: see ${conflictsCommandLine(stack)}`)),
-      ...lines,
-      ...(open.length > 0
-        ? [noteNotice('to leave a file as it is and end its warning, use --discard instead of --take')]
-        : []),
-    ];
+    return [...problems.map((problem) => warningNotice(`${problem}: see ${conflictsCommandLine(stack)}`)), ...lines];
   } catch (error) {
     if (!isSwarmError(error) || connection.signal.aborted) throw error;
     // The role view may follow a deployment.

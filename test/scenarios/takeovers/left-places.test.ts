@@ -14,7 +14,10 @@ function checkoutWith(place: Place, service = 'db'): Checkout {
   const type = /^[./]/.test(source) ? 'bind' : 'volume';
   const volumes = place === '' ? [] : [{ type, source, target: DATA_PATH } as const];
   const declared = type === 'volume' && place !== '' ? { [source]: name === undefined ? {} : { name } } : {};
-  return { file: { services: { [service]: { image: IMAGE, restart: 'always', volumes } }, volumes: declared }, tracked: [] };
+  return {
+    file: { services: { [service]: { image: IMAGE, restart: 'always', volumes } }, volumes: declared },
+    tracked: [],
+  };
 }
 
 /** Compose runs the database on w2, with its files in this place. */
@@ -52,6 +55,13 @@ describe('a directory of the node', () => {
     const path = swarm.checkOut({ file: { ...file, ...settings }, tracked: [] });
     const said = await swarm.succeed(`stack deploy shop --yes --file ${path}`);
     expect(said.includes('warning: /mnt/pg on w2')).toBe(isLeft);
+  });
+
+  it('is named as what the takeover uses in place of the path in the file', async () => {
+    const { deploy } = await begin('/mnt/pg');
+    expect(await deploy('/mnt/new', '--adopt=app0 --plan')).toContain(
+      '/mnt/new: not used, because the services keep /mnt/pg on w2',
+    );
   });
 
   it('is not named if the renamed service keeps it', async () => {
@@ -105,7 +115,9 @@ describe('a container without a service in the files', () => {
   it('is told apart if it is from another folder of the same name', async () => {
     const { swarm } = await begin('pg');
     await swarm.composeUp('w2', checkoutWith('', 'cache'), '/srv/other/app0');
-    const { text } = await swarm.run(`stack deploy shop --adopt=app0 --file ${swarm.checkOut(checkoutWith('pg'))}`);
+    const { text } = await swarm.run(
+      `stack deploy shop --adopt=app0 --plan --file ${swarm.checkOut(checkoutWith('pg'))}`,
+    );
     expect(text.replaceAll(/\s+/g, ' ')).toContain('started in /srv/other/app0, not in /srv/app0; if that is another');
   });
 });
@@ -128,11 +140,14 @@ describe('the way back to Compose', () => {
     expect(await say('stack rm shop --to-compose --yes')).toContain(remedy);
   });
 
-  it.each(['up', 'up=legacy', './data', '../shared', '/mnt/live'])('does not warn of "%s" in both files', async (place) => {
-    const { say, deploy } = await begin(place);
-    await deploy(place, '--adopt=app0');
-    expect(await say('stack rm shop --to-compose --yes')).not.toContain('Compose starts without');
-  });
+  it.each(['up', 'up=legacy', './data', '../shared', '/mnt/live'])(
+    'does not warn of "%s" in both files',
+    async (place) => {
+      const { say, deploy } = await begin(place);
+      await deploy(place, '--adopt=app0');
+      expect(await say('stack rm shop --to-compose --yes')).not.toContain('Compose starts without');
+    },
+  );
 
   it.each([
     ['up', 'files', 'other'],

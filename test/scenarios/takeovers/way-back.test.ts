@@ -110,3 +110,21 @@ it("compares the server's .env with the stored variables before it asks", async 
   expect(said).not.toMatch(/first|second/);
   expect(await plan('SAME=1\nPASSWORD=second\n')).not.toContain('.env');
 });
+
+it('warns once of a folder that was written to after a move', async () => {
+  const { swarm } = await begin();
+  await swarm.succeed('data move shop_folder.conf --to w3 --yes');
+  await swarm.cluster.step(5_000);
+  swarm.files('w2', `${SERVER_DIRECTORY}/conf`)?.push('by cron');
+  const said = (await swarm.succeed(BACK)).replaceAll(/\s+/g, ' ');
+  expect(said).toMatch(/conf.* will be set aside/);
+  expect(said).not.toContain('stays there unused');
+});
+
+it('warns before it asks if the server no longer has the project', async () => {
+  const { swarm, volumesOn } = await begin();
+  const plan = async () => (await swarm.run('stack rm shop --to-compose')).text;
+  expect(await plan()).not.toContain('found no Compose file');
+  volumesOn('w2').envFiles.clear();
+  expect(await plan()).toContain(`warning: found no Compose file in ${SERVER_DIRECTORY} on w2`);
+});

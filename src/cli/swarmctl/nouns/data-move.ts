@@ -1,4 +1,4 @@
-import type { MoveDataResponse } from '../../../api/index.js';
+import type { DataLoss, MoveDataResponse } from '../../../api/index.js';
 import { Code, isSwarmError, listOf, SwarmError, within } from '../../../base/index.js';
 import type { Report } from '../../../features/connection.js';
 import { movedReplicas } from '../../../features/data/client/moved-replicas.js';
@@ -17,6 +17,13 @@ import type { Session } from '../session.js';
 
 type MoveRequest = Parameters<typeof moveVolumes>[1];
 
+interface MoveOptions {
+  readonly detach?: boolean;
+  readonly isResult?: boolean;
+  /** The copies whose fate the command has told already. The move does not warn of them again. */
+  readonly told?: readonly DataLoss[];
+}
+
 /**
  * Runs one move, and waits for its tasks.
  * @param isResult whether the move is all that the command does. Otherwise, its summary is a detail.
@@ -25,12 +32,12 @@ export async function moveAndShow(
   session: Session,
   request: MoveRequest,
   nodeName: string,
-  { detach = false, isResult = false } = {},
+  { detach = false, isResult = false, told = [] }: MoveOptions = {},
 ): Promise<void> {
   const { report } = session;
   const label = listOf((request.volumes ?? []).map(await readVolumeNames(session)));
   const moving = asStep(session, { label, done: `moved to ${nodeName}`, prefix: '' }, (show) =>
-    move(session, request, nodeName, show),
+    move(session, request, nodeName, progressShower(session, show, told)),
   );
   const moved = await session.timeLimit.waitingFor(`the move to ${nodeName}`, moving).catch(async (error: unknown) => {
     const isTimeUp = isSwarmError(error, Code.DEADLINE_EXCEEDED) && session.timeLimit.leftMs === 0;
@@ -76,11 +83,10 @@ async function move(
   session: Session,
   request: MoveRequest,
   nodeName: string,
-  show: ShowStep,
+  onEvent: Report<MoveEvent>,
 ): Promise<MoveDataResponse> {
   const { clock, timeLimit, data } = session;
-  const run = (signal: AbortSignal) =>
-    moveVolumes({ data, stream: { ...session.stream, signal } }, request, progressShower(session, show));
+  const run = (signal: AbortSignal) => moveVolumes({ data, stream: { ...session.stream, signal } }, request, onEvent);
   if (timeLimit.leftMs === Infinity) return run(session.signal);
   return within(clock, timeLimit.leftMs, session.signal, run).catch((error: unknown) => {
     if (!isSwarmError(error, Code.DEADLINE_EXCEEDED) || timeLimit.leftMs > 0) throw error;
@@ -88,10 +94,12 @@ async function move(
   });
 }
 
-function progressShower(session: Session, show: ShowStep): Report<MoveEvent> {
+function progressShower(session: Session, show: ShowStep, told: readonly DataLoss[]): Report<MoveEvent> {
+  const isNews = ({ name, hostname }: DataLoss): boolean =>
+    !told.some((one) => one.name === name && one.hostname === hostname);
   const startsMs = new Map<string, number>();
   return (event) => {
-    if (event.kind === 'losses') return session.report.warnOfLosses(event.losses);
+    if (event.kind === 'losses') return session.report.warnOfLosses(event.losses.filter(isNews));
     if (event.kind === 'warning') return session.report.warn(event.text);
     const { step, bytes, totalBytes } = event;
     const nowMs = session.clock.monotonicMs();

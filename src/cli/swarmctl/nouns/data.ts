@@ -98,6 +98,8 @@ export function addDataCommands(program: Program): void {
           'do not wait until the tasks run; the copy still needs this command, and ends with it',
         ),
         new Option('--timeout <duration>', 'give up after this time; that cancels an unfinished copy'),
+        // A move asks nothing, but scripts pass this flag to every command that changes data.
+        new Option('-y, --yes').hideHelp(),
       ],
     },
     move,

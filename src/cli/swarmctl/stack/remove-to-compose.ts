@@ -1,4 +1,5 @@
 import {
+  DataLoss_Fate,
   explainOlderLeader,
   nameOf,
   needsNewerLeader,
@@ -34,7 +35,8 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
   try {
     for (const move of plan.moves) {
       // A service that fails must not block the way back, so nothing waits for the new tasks.
-      await moveAndShow(session, { volumes: move.volumes, nodeId, replace: true }, hostname, { detach: true });
+      const options = { detach: true, told: plan.losses.filter(({ fate }) => fate === DataLoss_Fate.SET_ASIDE) };
+      await moveAndShow(session, { volumes: move.volumes, nodeId, replace: true }, hostname, options);
     }
     if (plan.moves.length > 0) await checkedPlan(session, stack);
     for (const job of services.filter((service) => plan.backupJobs.includes(nameOf(service)))) {

@@ -12,6 +12,9 @@ import { DOT_ENV } from '../../variables/model/variables.js';
 import { variableWarnings } from '../model/handback-variables.js';
 import { unrecordedUses } from './handback-plan.js';
 
+/** The names under which Compose finds its file without flags. */
+const USUAL_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
+
 /**
  * A handback moves volumes to the project's node, and delivers their files to where Compose expects them. That node may
  * have earlier files in those places. This function asks what they hold, and returns the plan with the answers. A copy
@@ -67,6 +70,29 @@ function lossOfUnrecorded(copy: DataCopy, projectNodeId: string): DataLoss | und
   if (projectNodeId !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
   const loss = lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused unless you start Compose on that node');
   return loss && { ...loss, isUncertain: true };
+}
+
+/**
+ * Warns if the project's node no longer has the Compose files, so that the command which starts Compose would fail while
+ * the application is down. A node that cannot tell gets no warning.
+ */
+export async function missingFileWarnings(
+  { isAdopted, nodeId, hostname, directory, composeFiles }: HandbackPlan,
+  deps: DataDeps,
+  signal: AbortSignal,
+): Promise<string[]> {
+  if (!isAdopted || directory === '') return [];
+  const node = new RemoteVolume('all', nodeId, deps, signal);
+  try {
+    for (const file of [...composeFiles.slice(0, 1), ...USUAL_FILES]) {
+      const { envFile } = await node.ask({ case: 'readEnvFile', value: posix.resolve(directory, file) });
+      if (envFile.length > 0) return [];
+    }
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return [];
+  }
+  return [`found no Compose file in ${directory} on ${hostname}: put the project there before you remove the stack`];
 }
 
 /**

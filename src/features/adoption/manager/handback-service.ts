@@ -20,7 +20,7 @@ import { nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
 import { asideName, dataRecord, dataResourceName, departureOn } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
-import { compareVariables, withCopiesChecked } from './handback-checks.js';
+import { compareVariables, missingFileWarnings, withCopiesChecked } from './handback-checks.js';
 import { runsRelease014OrLater, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
 
 type SharedData = DataServer['shared'];
@@ -39,7 +39,8 @@ export function handbackService(data: SharedData): BoundService {
       try {
         await requestHandback(plan, { deliveries, placeholders, dryRun: true }, data, signal);
         const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
-        return { ...(await withCopiesChecked(stack, plan, data, signal)), variableWarnings };
+        const notes = [...plan.notes, ...(await missingFileWarnings(plan, data.deps, signal))];
+        return { ...(await withCopiesChecked(stack, plan, data, signal)), variableWarnings, notes };
       } catch (error) {
         if (!isSwarmError(error) || signal.aborted) throw error;
         return { ...plan, refusals: [error.message] };

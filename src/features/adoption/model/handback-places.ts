@@ -134,7 +134,11 @@ function isBoundAt({ record, copies }: StackVolume, { nodeId }: ProjectLocation)
  * accepted only if it lies below the project's directory, and not inside another folder, where a service could create
  * symbolic links.
  */
-export function directoryFor({ record, copies }: StackVolume, data: StackData, location: ProjectLocation): string | undefined {
+export function directoryFor(
+  { record, copies }: StackVolume,
+  data: StackData,
+  location: ProjectLocation,
+): string | undefined {
   const known =
     copies.get(location.nodeId)?.directory ||
     data.adopted?.folders.find(({ volume }) => volume === record.volume)?.directory;

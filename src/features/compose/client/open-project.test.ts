@@ -390,6 +390,7 @@ describe('--adopt', () => {
 
   it.each<[string, string, () => unknown]>([
     ['', 'without --adopt; if it has another name there, choose --adopt=app (/srv/app on beta)', () => runs()],
+    ['', 'one of a, b, c, d', () => ['c', 'a', 'd', 'b'].map((project) => runs({}, [], { project }))],
     ['=app', 'beta could not be asked (it is down)', () => (nodes.beta = { unanswered: 'it is down' })],
     ['=app', 'or --adopt=app@gamma', () => (runs(), (nodes.gamma = nodes.beta))],
     ['=app', 'its service cron is not in these files', () => runs({}, [], { service: 'cron' })],

@@ -1,5 +1,6 @@
 import type { AdoptedProject } from '../../../api/index.js';
 import { SINCE_0_15 } from '../../../specs/abilities.js';
+import { leadsTo } from '../../adoption/model/handback-mappings.js';
 import { cleanPath } from '../../data/model/index.js';
 import { projectPath } from '../../folders/model/folder-names.js';
 import { managersHave } from './defaults.js';
@@ -111,7 +112,7 @@ function withAnonymousVolumes(
  */
 function withNodeFiles(
   { service, project }: NamedService,
-  { binds }: AdoptedProject,
+  { binds, directory }: AdoptedProject,
   paths: ProjectPaths,
   kept: KeptMount[],
 ): ProjectService {
@@ -122,7 +123,10 @@ function withNodeFiles(
     const { from } = paths.settings.get(source) ?? {};
     if (type !== 'bind' || from === HERE) return undefined;
     const bind = binds.find(({ written }) => written === writtenSource(source, paths));
-    if (bind !== undefined && from !== bind.source) kept.push({ bind, source, isReadOnly: read_only === true });
+    if (bind !== undefined && from !== bind.source) {
+      const isOtherPath = !leadsTo(bind.written, bind.source, directory);
+      kept.push({ bind, source, isReadOnly: read_only === true, isOtherPath });
+    }
     const isChosen = from !== undefined && read_only === true && !isWritten(source);
     const path = bind?.source ?? (isChosen ? from : undefined);
     return path === undefined ? undefined : { ...mount, source: path, 'x-on-node': true };

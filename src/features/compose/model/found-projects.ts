@@ -1,7 +1,10 @@
 import type { ComposeContainer, NodeInventory } from '../../../api/index.js';
-import { listOf, shellWord } from '../../../base/index.js';
+import { compareTexts, listOf, shellWord } from '../../../base/index.js';
 import type { Project } from './project.js';
 import { swarmName } from './swarm-names.js';
+
+/** More projects than this, each with its folder and node, do not fit into a sentence. */
+const DESCRIBED_MAX = 3;
 
 /** A Compose project that has containers on a node. */
 export interface FoundProject {
@@ -60,13 +63,19 @@ export function describeProject({ name, node, directory }: FoundProject): string
 export function choiceObstacle(nodes: readonly NodeInventory[], names: readonly string[]): string {
   const found = projectsOn(nodes);
   const matches = projectsNamed(found, names);
-  const choices = (among: readonly FoundProject[]): string =>
-    among.map(({ flag, directory, node }) => `${flag} (${directory} on ${node.hostname})`).join(' or ');
   if (matches.length > 0) return `several nodes have that project: choose ${choices(matches)}`;
   const remedy = 'if it was taken down, start it with docker compose up, or deploy without --adopt';
   const others = found.length > 0 ? `; if it has another name there, choose ${choices(found)}` : '';
   const cause = `found no containers of a Compose project named ${[...new Set(names)].join(' or ')}`;
   return `${[cause, ...unansweredOf(nodes)].join('; ')}: ${remedy}${others}`;
+}
+
+/** The flags that select these projects, by name. A long list has only the names. */
+function choices(among: readonly FoundProject[]): string {
+  const sorted = among.toSorted((a, b) => compareTexts(a.flag, b.flag));
+  if (sorted.length <= DESCRIBED_MAX)
+    return sorted.map(({ flag, directory, node }) => `${flag} (${directory} on ${node.hostname})`).join(' or ');
+  return `--adopt=NAME, with one of ${sorted.map(({ flag }) => flag.slice('--adopt='.length)).join(', ')}`;
 }
 
 /** Says which nodes could not be asked, with one text for each reason. */

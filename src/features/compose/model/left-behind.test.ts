@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest';
-import { ComposeContainerSchema, ContainerDetailsSchema, create, Notice_Kind, type OwnFiles } from '../../../api/index.js';
+import {
+  ComposeContainerSchema,
+  ContainerDetailsSchema,
+  create,
+  Notice_Kind,
+  type OwnFiles,
+} from '../../../api/index.js';
 import { discardedOf, discardLosses, largeFilesObstacle, leftBehindNotices, type LargeFiles } from './left-behind.js';
 
 const GIB = 2 ** 30;

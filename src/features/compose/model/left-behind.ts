@@ -73,7 +73,11 @@ export function leftBehindNotices(
     ? `the containers' logs and files outside volumes are discarded; upgrade ${hostname} first to keep them`
     : `the containers' logs and files outside volumes are set aside on ${hostname}, in volumes CONTAINER.swarmkit-old-TIME`;
   const open = largeFilesObstacle(all, choice);
-  const lines = [heading, ...all.flatMap(linesOf), ...(open === undefined ? [] : [`you have to choose, because ${open}`])];
+  const lines = [
+    heading,
+    ...all.flatMap(linesOf),
+    ...(open === undefined ? [] : [`you have to choose, because ${open}`]),
+  ];
   const text = lines.map(oneLine).join('\n  ');
   return [
     isOlderNode ? warningNotice(text) : plainNotice(text),

@@ -20,6 +20,8 @@ export interface KeptMount {
   /** The path in this checkout. */
   readonly source: string;
   readonly isReadOnly: boolean;
+  /** Whether the server has the files at another path than the Compose file names. */
+  readonly isOtherPath: boolean;
 }
 
 /** Undefined if the path is missing or too large. */
@@ -70,9 +72,11 @@ export function noteNodeFiles(
   }
   const other = byState.get('other') ?? [];
   const named = paths.deployTarget.takeoverContainers === undefined ? other : kept;
-  for (const written of writtenOf(named)) {
-    const text = `nothing is sent, because the services keep what ${hostname} has`;
-    remarks.note('node-files', written, text, other.length > 0 ? { remedy: toUseCheckout(other) } : {});
+  for (const { bind, isOtherPath } of named) {
+    const text = isOtherPath
+      ? `not used, because the services keep ${bind.source} on ${hostname} in its place`
+      : `nothing is sent, because the services keep what ${hostname} has`;
+    remarks.note('node-files', bind.written, text, other.length > 0 ? { remedy: toUseCheckout(other) } : {});
   }
 }
 

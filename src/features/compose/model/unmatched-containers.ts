@@ -11,7 +11,11 @@ import { swarmName } from './swarm-names.js';
  * Why such a container prevents a takeover while it runs, and what the user can do.
  * @param all the containers that have the project's name.
  */
-export function unmatchedObstacle(project: Project, details: ContainerDetails, all: readonly ContainerDetails[]): string {
+export function unmatchedObstacle(
+  project: Project,
+  details: ContainerDetails,
+  all: readonly ContainerDetails[],
+): string {
   const { name = '', service = '', directory = '', isOneOff = false } = details.container ?? {};
   const stop = `run ${commandLine(argv`docker stop ${name}`)} on its node`;
   if (isOneOff) return `it is from docker compose run: wait for its end, or ${stop}`;
@@ -39,7 +43,11 @@ export function noteVolumesOfRenamed(
   nodeId: string,
   remarks: Remarks,
 ): void {
-  const mounted = new Set(namedServicesOf(project).flatMap(localVolumesOf).map(({ name }) => name));
+  const mounted = new Set(
+    namedServicesOf(project)
+      .flatMap(localVolumesOf)
+      .map(({ name }) => name),
+  );
   for (const details of all.filter((one) => !hasService(project, one))) {
     const { container } = details;
     const successor = successorOf(project, details, all);

@@ -135,7 +135,10 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
 }
 
 /** The volume or directory that the service has now, if it has also had it before the volume that it has left. */
-function placeReturnedTo(tx: ReadTransaction, { record, server, service, successor }: UnusedDatabase): string | undefined {
+function placeReturnedTo(
+  tx: ReadTransaction,
+  { record, server, service, successor }: UnusedDatabase,
+): string | undefined {
   if (successor !== undefined) return isOlder(tx, successor, record.volume) ? successor : undefined;
   const directory = service && directoryAt(service, server.target);
   if (directory === undefined) return undefined;

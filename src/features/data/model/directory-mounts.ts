@@ -2,7 +2,16 @@
 // and a bind mount may lead there too. These functions compare mounts by their directories.
 import { posix } from 'node:path';
 
-import { containerOfSpec, Mount_Type, nameOf, stackOf, type Mount, type Node, type ServiceSpec, type TaskSpec } from '../../../api/index.js';
+import {
+  containerOfSpec,
+  Mount_Type,
+  nameOf,
+  stackOf,
+  type Mount,
+  type Node,
+  type ServiceSpec,
+  type TaskSpec,
+} from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { mayRunOn } from '../../../specs/constraints.js';
 import { isDeclared } from '../../../specs/job-kinds.js';

@@ -61,6 +61,11 @@ it.each<[readonly string[], Init, Init]>([
     ports({ publishedPort: 8080, targetPort: 81 }, { publishedPort: 53, targetPort: 53, protocol: 1 }),
   ],
   [['~ mount /d: a -> b', '~ mount /d driver option o: (hidden)'], cifs('a', 'password=1'), cifs('b', 'password=2')],
+  [
+    ['~ mount /d: /mnt/d -> shop_d'],
+    container({ mounts: [{ source: '/mnt/d', target: '/d', bindOptions: { createmountpoint: true } }] }),
+    container({ mounts: [{ type: 1, source: 'shop_d', target: '/d', volumeOptions: { labels: { a: 'b' } } }] }),
+  ],
   [['~ data of secret key'], secret('1', 'shop_key'), secret('2', 'shop_key')],
   [['~ secret key: a -> b', '~ secret key mode: 0444 -> 0400'], secret('1', 'a'), secret('2', 'b', 0o400)],
   [

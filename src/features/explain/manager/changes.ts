@@ -51,6 +51,9 @@ const ITEMS = new Map<string, Items>([
 
 const WITHOUT_VALUES = { kind: 'changed', before: '', after: '' } as const;
 
+/** What changes anyway when a volume takes the place of a bind mount, or the reverse. The sources show that. */
+const FOLLOWS_MOUNT_TYPE = /^(type$|bindOptions|volumeOptions\.labels)/;
+
 /** Enough of a digest to tell two images apart, as the docker command shows it. */
 const DIGEST = /(@sha256:\w{12})\w+$/;
 
@@ -118,7 +121,9 @@ function describeItem(
     const now = isObject(after) ? after[main] : undefined;
     return [{ ...valuesOf([...path, main], old, now, view), kind: kindOf(before, after), title }];
   }
+  const isOtherMountType = path.at(-1) === 'mounts' && before['type'] !== after['type'] && before[main] !== after[main];
   return diffJson(before, after).flatMap((change) => {
+    if (isOtherMountType && FOLLOWS_MOUNT_TYPE.test(change.field)) return [];
     if (/^(secret|config)Id$/.test(change.field)) {
       return before[main] === after[main] ? [{ ...WITHOUT_VALUES, title: `data of ${title}` }] : [];
     }

@@ -29,6 +29,7 @@ const WORDS = new Map(
     hosts: 'extra hosts',
     dnsConfig: 'DNS',
     driverConfig: 'driver',
+    createmountpoint: 'create_host_path',
     registryAuth: 'registry login',
     nanoCpus: 'CPUs',
     memoryBytes: 'memory',

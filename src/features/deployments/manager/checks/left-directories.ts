@@ -32,7 +32,9 @@ import { keepsRunning, rollbackAdvice, successions, type Succession } from './le
 export function leftDirectories(change: Change): readonly Problem[] {
   // Only the services of stacks have their paths from files that may differ by accident.
   if (change.stack === undefined) return [];
-  const changed = successions(change).filter(({ old, next }) => old !== next && writtenDirectories(old.spec).length > 0);
+  const changed = successions(change).filter(
+    ({ old, next }) => old !== next && writtenDirectories(old.spec).length > 0,
+  );
   const problems = changed.flatMap((succession) =>
     writtenDirectories(succession.old.spec).flatMap((mount) =>
       nodesWith(change, succession.old, mount)
