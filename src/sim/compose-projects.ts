@@ -52,6 +52,11 @@ export class SimProjects implements ComposeProjects {
     return this.#call(() => []);
   }
 
+  innerMounts(directories: readonly string[]): Promise<string[]> {
+    const isInner = (path: string): boolean => directories.some((directory) => path.startsWith(`${directory}/`));
+    return this.#call(() => this.compose.mountPoints.filter(isInner));
+  }
+
   save(project: string): Promise<SavedProject> {
     return this.#call(() => {
       const containers = this.compose.containersOf(project).map((container) => {
@@ -177,6 +182,7 @@ function detailsOf(container: ComposeContainer, isPulled: boolean, nowMs: number
   return create(ContainerDetailsSchema, {
     container: composeContainerOf(entryOf(container)),
     trouble: troubleOf(stateOf(container), nowMs),
+    replacedPaths: (container.replaced ?? []).map((one) => ({ ...one, openPath: `/proc/7/root${one.target}` })),
     image,
     imageId: `sha256:${digestOfValue(image)}`,
     imageDigests: isPulled ? [`${image.replace(/:.*/, '')}@sha256:${digestOfValue(image)}`] : [],

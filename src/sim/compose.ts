@@ -53,6 +53,8 @@ export interface ComposeContainer {
   restartCount?: number;
   /** Whether its health check fails. */
   isUnhealthy?: boolean;
+  /** The sources of its bind mounts that somebody has replaced since its start. */
+  replaced?: readonly { readonly source: string; readonly target: string; readonly isDirectory: boolean }[];
 }
 
 /** What the programs in Compose's containers do. */
@@ -72,6 +74,8 @@ export class SimCompose {
   script: ComposeScript = {};
   /** Whether the images were pulled from a registry. */
   hasRegistry = false;
+  /** Where the node has mounted further file systems. */
+  mountPoints: readonly string[] = [];
   #count = 0;
   #isOff = false;
 

@@ -39,6 +39,8 @@ export interface ComposeProjects {
   compare?(request: CompareProjectRequest, signal: AbortSignal): Promise<ContainerDifference[]>;
   /** @param path from the project's folder; empty for the files that Compose has read for interpolation. */
   envFiles(project: string, path: string, signal: AbortSignal): Promise<ProjectEnvFile[]>;
+  /** The mount points below these directories of the node, as far as the executor can see them. */
+  innerMounts?(directories: readonly string[]): Promise<string[]>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
   /** Creates a volume that is bound to the project's folder. Refuses if a volume of that name has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;

@@ -1,6 +1,6 @@
 import { mkdir, symlink } from 'node:fs/promises';
 
-import { beforeAll, expect } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 
 import { writeFiles } from '../../support/compose/live-project.js';
 import { runCommand } from '../../support/engines/docker-cli.js';
@@ -49,6 +49,7 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
   const home = lab.makeDirectory();
   const server = `${home}/srv/app`;
   const checkout = `${home}/checkout/app`;
+  const media = `${home}/photos/data/media`;
   let machine: OurMachine;
 
   /** Runs a script in a folder, with swarmd's socket as Docker's. The shell keeps the links in the folder's path. */
@@ -63,7 +64,12 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     return stdout;
   }
 
+  afterAll(() => runCommand('umount', ['--lazy', media]));
+
   beforeAll(async () => {
+    // The engine and swarmd copy the mounts that exist when they start.
+    await mkdir(media, { recursive: true });
+    await runCommand('mount', ['-t', 'tmpfs', 'tmpfs', media]);
     machine = await addSwarmd(lab, await startMachine(lab, await lab.network(), 'm1', { imageStore: 'containerd' }));
     await symlink(NEWEST_CLI, `${home}/docker`);
     await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
@@ -104,6 +110,64 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
   step("refuses to replace the server's key by nothing", async () => {
     await writeFiles(checkout, corrected({ 'x-swarmkit-folders': { './tls/site.key': { from: 'here' } } }));
     expect(await shell(checkout, 'swarmctl stack deploy app --yes', 1)).toContain('this checkout lacks it');
+  });
+
+  const composeFile = (services: object) => ({ 'compose.yaml': JSON.stringify({ services }) });
+
+  useSteps()('surprise: a disk is mounted inside a folder', async () => {
+    const folder = `${home}/photos`;
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./data:/data'] };
+    await writeFiles(folder, composeFile({ web }));
+    const refusal = `${media}: a file system is mounted there on m1`;
+    expect(await shell(folder, 'swarmctl stack deploy photos --yes', 1)).toContain(refusal);
+    await shell(folder, 'docker compose up -d; docker exec photos-web-1 touch /data/media/cat');
+    const adopt = 'swarmctl stack deploy photos --adopt --yes';
+    expect(await shell(folder, adopt, 1)).toContain(refusal);
+
+    // The remedy, in each mount namespace of the machine.
+    const disk = `${home}/photo-disk`;
+    await mkdir(disk);
+    const move = `if mountpoint -q ${media}; then mountpoint -q ${disk} || mount --bind ${media} ${disk}; umount ${media}; fi`;
+    const pids = `$(ip netns pids ${machine.name})`;
+    await shell(folder, `for pid in ${pids}; do nsenter --mount --target $pid sh -ec '${move}' || :; done`);
+    onTestFinished(async () => void (await runCommand('umount', ['--lazy', disk])));
+    await writeFiles(folder, composeFile({ web: { ...web, volumes: [...web.volumes, `${disk}:/data/media`] } }));
+    expect(await shell(folder, adopt, 1)).toContain('is no longer what photos-web-1 has at /data/media');
+    await shell(folder, `docker compose up -d; ${adopt}`);
+    expect(await shell(folder, 'swarmctl task exec photos_web.1 ls /data/media </dev/null')).toBe('cat\n');
+  });
+
+  useSteps()('surprise: a folder was replaced while the container ran', async () => {
+    const folder = `${home}/srv/blog`;
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./data:/data', '/data/cache'], tmpfs: ['/data/tmp'] };
+    await writeFiles(folder, { ...composeFile({ web }), 'data/db': 'rows' });
+    await shell(folder, 'docker compose up -d; mv data data.old');
+    const adopt = 'swarmctl stack deploy blog --adopt --yes';
+    expect(await shell(folder, adopt, 1)).toContain('is no longer what blog-web-1 has at /data,');
+    const told = await shell(folder, `mkdir data; ${adopt}`, 1);
+    expect(await shell(folder, `cat ${/\/proc\/\d+\/root\/data/.exec(told)?.[0]}/db`)).toBe('rows');
+    await shell(folder, `rmdir data; mv data.old data; ${adopt}`);
+    expect(await shell(folder, 'swarmctl task exec blog_web.1 cat /data/db </dev/null')).toBe('rows');
+  });
+
+  useSteps()("surprise: the checkout builds a broken image, and Compose's tags stay", async () => {
+    const folder = `${home}/srv/built`;
+    const files = composeFile({ web: { build: '.', network_mode: 'none', stop_signal: 'SIGKILL' } });
+    await writeFiles(folder, { ...files, Dockerfile: 'FROM busybox\nCMD ["sleep", "9999"]' });
+    await shell(folder, 'docker compose up -d');
+    const list = "docker images --format '{{.Repository}} {{.ID}}' | grep -e ^built-web -e /building";
+    const before = await shell(folder, list);
+    await writeFiles(folder, { Dockerfile: 'FROM busybox\nCMD ["false"]' });
+    expect(await shell(folder, 'swarmctl stack deploy built --adopt --yes --timeout 20s', 1)).toContain('run again');
+    expect(await shell(folder, list)).toBe(before);
+  });
+
+  useSteps()('surprise: a stopped container of another profile can still start', async () => {
+    const folder = `${home}/srv/tools`;
+    await writeFiles(folder, composeFile({ web: IDLE, admin: { ...IDLE, profiles: ['admin'] } }));
+    await shell(folder, 'docker compose --profile admin up -d; docker stop tools-admin-1');
+    await shell(folder, 'swarmctl stack deploy tools --adopt --yes; swarmctl stack deploy tools --yes');
+    await shell(folder, 'swarmctl stack rm tools --to-compose --yes; docker compose --profile admin up -d');
   });
 
   const busyStep = useSteps();

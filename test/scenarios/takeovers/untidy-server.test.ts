@@ -86,6 +86,30 @@ it('says that a stopped service without a restart policy runs again', async () =
   expect((await deploy('--adopt --plan')).text).toContain('web: runs again, as with docker compose up');
 });
 
+it('stops nothing if a disk is mounted inside a folder, but takes over a folder that is a disk', async () => {
+  const { swarm, stopped, deploy } = await begin('well');
+  swarm.compose(NODE).mountPoints = ['/srv/app0/conf/media'];
+  for (const flags of ['--adopt --plan', '--adopt']) {
+    const { code, prose } = await deploy(flags);
+    expect([code, stopped]).toEqual([1, []]);
+    expect(prose).toMatch(/conf\/media: a file system is mounted there on w2.*umount \/srv\/app0\/conf\/media/);
+  }
+  swarm.compose(NODE).mountPoints = ['/srv/app0/conf'];
+  expect((await deploy('--adopt')).code).toBe(0);
+});
+
+it.each([
+  ['refuses a directory', true, 1],
+  ['warns of a file', false, 0],
+])('%s that was replaced while the container ran', async (_, isDirectory, expected) => {
+  const { swarm, stopped, deploy } = await begin('well');
+  const replaced = [{ source: '/srv/app0/conf', target: '/conf', isDirectory }];
+  Object.assign(swarm.container(NODE, 'web') ?? {}, { replaced });
+  const { code, prose } = await deploy('--adopt');
+  expect([code, stopped.length === 0]).toEqual([expected, isDirectory]);
+  expect(prose).toMatch(/app0\/conf on w2 is no longer what app0-web-1 has at \/conf.*\/proc\/7\/root\/conf/);
+});
+
 it('prints at most three lines if a later deployment changes nothing', async () => {
   const { swarm, deploy } = await begin('well');
   swarm.hasRegistry = true;

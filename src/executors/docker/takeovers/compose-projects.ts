@@ -31,9 +31,11 @@ import {
 import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../../features/variables/model/variables.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { treeAt } from '../../../platform/local-files/tree.js';
+import { mountsBelow } from '../../../platform/system/mount-points.js';
 import { compareContainers } from './compose-comparison.js';
 import { containerPath, networkPath, type Engine } from '../engine/engine.js';
 import { describeOwnFiles, setAside, type AsideVolumes } from './own-files.js';
+import { replacedPathsOf } from './replaced-paths.js';
 import { restoreFolder, trackFolder, untrackFolder } from './tracked-folders.js';
 
 const PROJECT_LABEL = 'com.docker.compose.project';
@@ -45,7 +47,9 @@ type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] |
 
 type Inspected = ContainerInspect & {
   readonly Config: Settings & { readonly Image: string };
-  readonly HostConfig?: { readonly RestartPolicy?: { readonly MaximumRetryCount?: number } };
+  readonly HostConfig?: {
+ readonly RestartPolicy?: { readonly MaximumRetryCount?: number };
+ readonly Tmpfs?: object | null };
 };
 
 interface InspectedImage {
@@ -86,6 +90,15 @@ export class EngineProjects implements ComposeProjects {
       files.push(create(ProjectEnvFileSchema, { path, content: await readFile(local) }));
     }
     return files;
+  }
+
+  async innerMounts(directories: readonly string[]): Promise<string[]> {
+    const found: string[] = [];
+    for (const directory of directories) {
+      const local = await this.engine.localPath(directory);
+      if (local !== undefined) found.push(...(await mountsBelow(local)).map((path) => directory + path));
+    }
+    return found;
   }
 
   async save(project: string, signal: AbortSignal): Promise<SavedProject> {
@@ -187,6 +200,7 @@ export class EngineProjects implements ComposeProjects {
     return create(ContainerDetailsSchema, {
       container,
       trouble,
+      replacedPaths: await this.#replacedPaths(container, inspected),
       composeFiles: await this.#composeFiles(container, inspected),
       image: Config.Image,
       imageId: image?.Id ?? '',
@@ -205,6 +219,16 @@ export class EngineProjects implements ComposeProjects {
       ...(await describeOwnFiles(this.engine, container.id, signal)),
       ...(await this.#boundFiles(container)),
     });
+  }
+
+  async #replacedPaths(container: ComposeContainer, { State, HostConfig }: Inspected) {
+    if (!this.engine.sharedFiles) return [];
+    const binds = container.mounts.filter(
+      ({ type, source, readOnly }) => type === 'bind' && !readOnly && !KERNEL_PATH.test(source),
+    );
+    // The engine does not list what Compose's key `tmpfs` mounts.
+    const targets = [...container.mounts.map(({ target }) => target), ...Object.keys(HostConfig?.Tmpfs ?? {})];
+    return replacedPathsOf({ ...container, pid: State.Pid, targets }, binds);
   }
 
   #composeFiles({ directory }: ComposeContainer, { Config }: Inspected) {

@@ -11,7 +11,7 @@ import { SENT_LIST } from '../../../platform/project-folders/sent-list.js';
 import { projectContainers } from './compose-projects.js';
 import { containerPath, type Engine } from '../engine/engine.js';
 import { setAside, type AsideVolumes } from './own-files.js';
-import { clearFiles, copyFiles, hasFiles, transferFiles } from '../volumes/transfer-files.js';
+import { checkNoInnerMounts, clearFiles, copyFiles, hasFiles, transferFiles } from '../volumes/transfer-files.js';
 
 const COMPOSE = 'com.docker.compose';
 
@@ -134,7 +134,7 @@ async function checkDelivery({ volume, to }: Delivery, request: HandbackOrder, d
     );
     if (user !== undefined) throw refusal(`container ${user.name} mounts volume ${name}: remove that container`);
   }
-  if (to.case === 'directory') return void (await localDirectory(to.value, request, deps));
+  if (to.case === 'directory') return checkNoInnerMounts(await localDirectory(to.value, request, deps));
   const { sizes, freeBytes = Infinity } = await volumes.measure(volume, signal);
   if (sizes !== undefined && sizes.usedBytes > freeBytes)
     throw refusal(`a copy of volume ${volume} needs ${humanSize(BigInt(sizes.usedBytes))}: free up disk space`);

@@ -195,3 +195,10 @@ describe('a stamp', () => {
     await expect(volumes.stamps.read('pg', NEVER)).rejects.toThrow('swarmkit-stamp.json');
   });
 });
+
+it.runIf(process.platform === 'linux')('does not copy a folder inside which a file system is mounted', async () => {
+  // Linux always has mounts inside /dev. Only the list of mounts is read.
+  const { volumes } = begin({ Labels: { [DIRECTORY_LABEL]: 'true' }, Options: { device: '/dev' } });
+  expect((await volumes.measure('pg', NEVER)).unreadable).toContain('the mount at /dev/');
+  await expect(volumes.open('pg', NEVER)).rejects.toThrow('until you unmount it');
+});

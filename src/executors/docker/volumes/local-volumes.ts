@@ -34,7 +34,7 @@ import { containerPath, type Engine } from '../engine/engine.js';
 import { handBack, readEnvFile } from '../takeovers/handback.js';
 import { EngineFiles } from './mounted-files.js';
 import { EngineContainers } from './node-containers.js';
-import { clearFiles, transferFiles } from './transfer-files.js';
+import { checkNoInnerMounts, clearFiles, innerMountTrouble, transferFiles } from './transfer-files.js';
 import { classifyFiles } from './volume-content.js';
 import { fingerprintFiles, measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
@@ -125,7 +125,7 @@ export class EngineVolumes implements LocalVolumes {
     const found = await this.engine.find<EngineVolume>(volumePath(name), signal);
     const volume = found && stateOf(found, await this.#containersOf(name, signal));
     const root = found && (await directoryOf(this.engine, found));
-    const files = root === undefined ? {} : await measureFiles(root, signal);
+    const files = root === undefined ? {} : await measureVolume(root, signal);
     const canCopyLive = (found === undefined || root !== undefined) && (await this.#canCopyLive(signal));
     return {
       volume,
@@ -227,6 +227,7 @@ export class EngineVolumes implements LocalVolumes {
     }
     const volume = await this.engine.find<EngineVolume>(volumePath(name), outer);
     const root = volume && (await directoryOf(this.engine, volume));
+    if (root !== undefined) await checkNoInnerMounts(root);
     const id = await this.#createContainer(name, outer);
     const archives = new CheckedArchives({ name, root, listPath: `${this.stateDir}/move-${id}` });
     const life = new LinkedController(outer);
@@ -403,6 +404,11 @@ export class EngineVolumes implements LocalVolumes {
     );
     return listed.filter(({ Labels, State }) => Labels[PRUNE_LABEL] === undefined || !HOLDER_STATES.includes(State));
   }
+}
+
+async function measureVolume(root: string, signal: AbortSignal): ReturnType<typeof measureFiles> {
+  const unreadable = await innerMountTrouble(root);
+  return unreadable === undefined ? measureFiles(root, signal) : { unreadable };
 }
 
 function unreachable(name: string): SwarmError {

@@ -2,10 +2,14 @@ import { execFile } from 'node:child_process';
 import { chmod, chown, readdir, rename, rm, stat } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
+import { refusal } from '../../../base/index.js';
+import { mountsBelow } from '../../../platform/system/mount-points.js';
+
 const run = promisify(execFile);
 
 /** Moves the content of one directory into another, as `LocalVolumes.transfer` describes. No container may use them. */
 export async function transferFiles(from: string, to: string, signal: AbortSignal): Promise<boolean> {
+  await checkNoInnerMounts(from);
   try {
     for (const name of await namesIn(from)) {
       signal.throwIfAborted();
@@ -45,8 +49,24 @@ export async function hasFiles(directory: string): Promise<boolean> {
 }
 
 export async function clearFiles(directory: string): Promise<void> {
+  await checkNoInnerMounts(directory);
   for (const name of await namesIn(directory)) await rm(pathOf(directory, name), { recursive: true, force: true });
   await run('sync', ['-f', directory]);
+}
+
+/**
+ * Why this process sees other files in a volume's directory than containers do: they get the directory beneath a file
+ * system that is mounted inside it. Undefined if there is no such mount.
+ */
+export async function innerMountTrouble(directory: string): Promise<string | undefined> {
+  const [path] = await mountsBelow(directory);
+  return path && `the mount at ${directory}${path} hides the volume's own files until you unmount it`;
+}
+
+/** Keeps a file system that is mounted inside the directory from being copied or emptied as a part of the volume. */
+export async function checkNoInnerMounts(directory: string): Promise<void> {
+  const trouble = await innerMountTrouble(directory);
+  if (trouble !== undefined) throw refusal(trouble);
 }
 
 /** As bytes, because a name need not be UTF-8. */

@@ -40,7 +40,7 @@ const PATHS_MAX = 20;
 type Container = SavedProject_Container;
 
 type Result = Partial<
-  Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles'>
+  Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles' | 'innerMounts'>
 >;
 
 /**
@@ -88,6 +88,8 @@ export class ProjectOrders {
         return { differences: await projects.compare(action.value, signal) };
       case 'read':
         return { envFiles: await projects.envFiles(action.value.project, action.value.path, signal) };
+      case 'findMounts':
+        return { innerMounts: (await projects.innerMounts?.(action.value.directories)) ?? [] };
       case 'save':
         return { saved: await this.#save(action.value, signal) };
       case 'bind':

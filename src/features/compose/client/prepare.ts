@@ -24,6 +24,7 @@ import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { readDeployTarget } from './environment-checks.js';
 import { withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
+import { checkInnerMounts } from './inner-mounts.js';
 import { checkNewDirectories, lossesOf, realPathsOn } from './left-volumes.js';
 import { findData, type NodeData } from './node-data.js';
 import { openProject, type OpenedProject } from './open-project.js';
@@ -110,6 +111,7 @@ export async function prepare(
   if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
   const data = await findData(deps, project, deployTarget, folders, remarks);
   await checkNewDirectories(deps, { ...folders, project }, deployTarget, remarks);
+  if (reusable === undefined) await checkInnerMounts(deps, folders.bound, deployTarget, remarks);
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
   const realPath = realPathsOn(deps.docker, deployTarget);
   checkSharedDirectories(specs, { ...folders, deployTarget, holders: data.holders, realPath }, remarks);

@@ -8,6 +8,7 @@ import {
   type ContainerDetails,
   type ContainerDetails_ComposeFile,
 } from '../../../api/index.js';
+import { argv, commandLine } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
@@ -81,6 +82,7 @@ export function adoptionOf(
   const byService = Map.groupBy(matches, ({ namedService }) => namedService.name);
   const firsts = [...byService.values()].flatMap(([first]) => first ?? []);
   for (const matched of firsts) checkMounts(matched, remarks);
+  for (const matched of matches) checkReplacedPaths(matched, node.hostname, remarks);
   const volumes = Object.entries(project.volumes ?? {}).flatMap(([key, { name: written }]) => {
     const isOfKey = ({ type, source }: Mount): boolean => type === 'volume' && source === key;
     const mounted = new Set(
@@ -165,6 +167,23 @@ function checkMounts({ namedService, container }: MatchedContainer, remarks: Rem
     if (readOnly || type === 'tmpfs' || (written?.type ?? 'volume') === type) continue;
     const text = `${container.name} writes to ${source} at ${target}, which these files do not mount: ${SAME_FILES}`;
     remarks.refuse(`services.${namedService.name}.volumes`, text);
+  }
+}
+
+/**
+ * Refuses the takeover if the container writes to a directory that is no longer at its path, because the stack can only
+ * mount the path. A single file gets a warning: editors and git replace files, and the new one is usually meant.
+ */
+function checkReplacedPaths({ namedService, container, details }: MatchedContainer, hostname: string, remarks: Remarks): void {
+  for (const { source, target, openPath, isDirectory } of details.replacedPaths) {
+    const cause = `${source} on ${hostname} is no longer what ${container.name} has at ${target}`;
+    if (!isDirectory) {
+      remarks.warn(`${cause}, and the stack gets the new file: if you need the old one, copy ${openPath} there first`);
+      continue;
+    }
+    const restart = commandLine(argv`docker restart ${container.name}`);
+    const remedy = `put that directory back, or copy what you need from ${openPath} there and then run ${restart}`;
+    remarks.refuse(`services.${namedService.name}.volumes`, `${cause}, so the stack would start without those files: ${remedy}`);
   }
 }
 
