@@ -265,6 +265,13 @@ it("replaces only the service's own container by a placeholder, and keeps its lo
   expect(volumeFiles()).toEqual({ [VOLUME]: CURRENT, [asideName('db', 0)]: { log: 'kept' } });
 });
 
+it('gives a placeholder a version, without which Compose 1 crashes', async () => {
+  const { deps, run } = begin();
+  const call = vi.spyOn(deps.engine, 'call');
+  await run(PLACEHOLDER);
+  expect(JSON.stringify(call.mock.calls)).toContain('"com.docker.compose.version":"2.0.0"');
+});
+
 it('sets the files and the whole log of a replaced container aside', async () => {
   const { containers, volumes, deps, run } = begin();
   containers.push(container('db', 'db'));

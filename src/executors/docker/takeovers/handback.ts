@@ -104,6 +104,8 @@ async function createPlaceholder(
     'container-number': '1',
     // It differs from that of every service, so Compose replaces the container.
     'config-hash': 'placeholder',
+    // Compose 1 crashes on a container without a version.
+    version: '2.0.0',
     'project.working_dir': directory,
     'project.config_files': '',
   };
