@@ -14,3 +14,11 @@ it.each([
   const deployment = create(DeploymentSchema, { state: Deployment_State.WRITING });
   expect(verdictOn(takeover, deployment, { waitedMs: stalledMs, stalledMs })?.state).toBe(state);
 });
+
+it('names the ended tasks of a service that happens to run when the time is up', () => {
+  const takeover = create(TakeoverSchema, { request: { timeoutMs: 1 } });
+  const services = [{ name: 'web', summary: '1/1 running', endedTaskIds: ['a', 'b'] }];
+  const deployment = create(DeploymentSchema, { state: Deployment_State.WRITING, services });
+  const verdict = verdictOn(takeover, deployment, { waitedMs: 1, stalledMs: 0 });
+  expect(verdict?.reason).toContain('(web: 1/1 running, after 2 tasks ended)');
+});

@@ -5,13 +5,14 @@ import {
   Takeover_State,
   TaskState,
   taskState,
+  type DeployedService,
   type Deployment,
   type Finding,
   type SavedProject,
   type Takeover,
   type Task,
 } from '../../../api/index.js';
-import { argv, listOf, MINUTE_MS, refusal, remedy } from '../../../base/index.js';
+import { argv, counted, listOf, MINUTE_MS, refusal, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { nodeName } from '../../data/manager/index.js';
 import { nodeTrouble } from '../../data/model/index.js';
@@ -47,13 +48,17 @@ export function verdictOn(
   const isPastDefault = waitedMs >= DEFAULT_TIMEOUT_MS || stalledMs >= STALL_MS_MAX;
   const isTimeUp = timeoutMs > 0 ? waitedMs >= timeoutMs : isPastDefault;
   if (!isTimeUp) return undefined;
-  const unfinished = deployment.services.flatMap((one) =>
-    one.state === DONE ? [] : `${one.name}: ${one.reason || one.summary}`,
-  );
+  const unfinished = deployment.services.flatMap((one) => (one.state === DONE ? [] : progressOf(one)));
   return {
     state: REVERTING,
     reason: `the stack did not come up in time, which --timeout sets (${unfinished.join('; ')})`,
   };
+}
+
+/** A task that crashes at every start may happen to run at this moment, so the tasks that have ended are named too. */
+function progressOf({ name, reason, summary, endedTaskIds }: DeployedService): string {
+  const ends = endedTaskIds.length === 0 ? '' : `, after ${counted(endedTaskIds.length, 'task')} ended`;
+  return `${name}: ${reason || summary + ends}`;
 }
 
 /** Whether any service of the deployment is in the state `STALLED`. */
