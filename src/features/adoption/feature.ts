@@ -4,8 +4,15 @@ import type { Feature } from '../feature.js';
 /** Declares the RPC services of this feature, and how a follower may forward their calls to the leader. */
 export const adoption: Omit<Feature, 'labels'> = {
   services: () => {
-    const { inspectProject, compareProject, readEnvFiles, findInnerMounts, getTakeover, prepareTakeover, reportProject } =
-      Adoptions.method;
+    const {
+      inspectProject,
+      compareProject,
+      readEnvFiles,
+      findInnerMounts,
+      getTakeover,
+      prepareTakeover,
+      reportProject,
+    } = Adoptions.method;
     return [
       {
         service: Adoptions,

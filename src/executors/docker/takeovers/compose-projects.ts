@@ -48,8 +48,9 @@ type Settings = Readonly<Partial<Record<'Env' | 'Entrypoint' | 'Cmd', string[] |
 type Inspected = ContainerInspect & {
   readonly Config: Settings & { readonly Image: string };
   readonly HostConfig?: {
- readonly RestartPolicy?: { readonly MaximumRetryCount?: number };
- readonly Tmpfs?: object | null };
+    readonly RestartPolicy?: { readonly MaximumRetryCount?: number };
+    readonly Tmpfs?: object | null;
+  };
 };
 
 interface InspectedImage {
@@ -173,7 +174,10 @@ export class EngineProjects implements ComposeProjects {
     if (Object.keys(network?.Containers ?? {}).length > 0) return;
     // A stopped container that stays, such as one of another profile, could not start again without this very network.
     const query = { all: true, filters: JSON.stringify({ network: [id] }) };
-    const stopped = await this.engine.call<ContainerEntry[]>({ method: 'GET', path: '/containers/json', query }, signal);
+    const stopped = await this.engine.call<ContainerEntry[]>(
+      { method: 'GET', path: '/containers/json', query },
+      signal,
+    );
     if (stopped.some((entry) => composeContainerOf(entry)?.isOneOff === false)) return;
     await this.engine.callIfPresent({ method: 'DELETE', path: networkPath(id) }, signal);
   }

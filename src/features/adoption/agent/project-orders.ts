@@ -40,7 +40,10 @@ const PATHS_MAX = 20;
 type Container = SavedProject_Container;
 
 type Result = Partial<
-  Pick<ProjectReport, 'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles' | 'innerMounts'>
+  Pick<
+    ProjectReport,
+    'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles' | 'innerMounts'
+  >
 >;
 
 /**

@@ -66,7 +66,8 @@ export class TakeoverServer implements Component {
         return this.#nodes.ask(request, { case: 'compare', value }, signal);
       },
       readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
-      findInnerMounts: (request, { signal }) => this.#nodes.ask(request, { case: 'findMounts', value: request }, signal),
+      findInnerMounts: (request, { signal }) =>
+        this.#nodes.ask(request, { case: 'findMounts', value: request }, signal),
       prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
         for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
         if (folders.length > 0) await this.#nodes.ask({ nodeId }, { case: 'bind', value: { folders } }, signal);

@@ -33,6 +33,7 @@ import { contentTag, earlierTags, settingsDigests, type BuiltFor, type WholeImag
 import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { canCopy } from './image-sources.js';
+import { keepTags } from './kept-tags.js';
 import type { Prepared } from './prepare.js';
 import { isBuiltFrom, unchangedImage } from './unchanged-image.js';
 
@@ -59,6 +60,8 @@ export async function buildImages(
   const own = runImagesOf(project, runId);
   const inputs = new BuildInputs(deps, project, runId, flags);
   try {
+    const isTakeover = deployTarget.takeoverContainers !== undefined;
+    await using _ = isTakeover ? await keepTags(deps, project, runId) : undefined;
     const digests = new Map<string | undefined, PendingInputs>();
     if (builders.length > 0) {
       await deps.report({

@@ -174,7 +174,11 @@ function checkMounts({ namedService, container }: MatchedContainer, remarks: Rem
  * Refuses the takeover if the container writes to a directory that is no longer at its path, because the stack can only
  * mount the path. A single file gets a warning: editors and git replace files, and the new one is usually meant.
  */
-function checkReplacedPaths({ namedService, container, details }: MatchedContainer, hostname: string, remarks: Remarks): void {
+function checkReplacedPaths(
+  { namedService, container, details }: MatchedContainer,
+  hostname: string,
+  remarks: Remarks,
+): void {
   for (const { source, target, openPath, isDirectory } of details.replacedPaths) {
     const cause = `${source} on ${hostname} is no longer what ${container.name} has at ${target}`;
     if (!isDirectory) {
@@ -183,7 +187,10 @@ function checkReplacedPaths({ namedService, container, details }: MatchedContain
     }
     const restart = commandLine(argv`docker restart ${container.name}`);
     const remedy = `put that directory back, or copy what you need from ${openPath} there and then run ${restart}`;
-    remarks.refuse(`services.${namedService.name}.volumes`, `${cause}, so the stack would start without those files: ${remedy}`);
+    remarks.refuse(
+      `services.${namedService.name}.volumes`,
+      `${cause}, so the stack would start without those files: ${remedy}`,
+    );
   }
 }
 

@@ -79,9 +79,14 @@ export function runImagesOf(project: Project, runId: string): ReadonlyMap<string
   return new Map(
     builders.map((namedService, at) => [
       namedService.name,
-      { image: `${SWARM_IMAGE_DOMAIN}/building:${runId}-${at}`, build: { tags: [localNameOf(namedService)] } },
+      { image: temporaryName(runId, String(at)), build: { tags: [localNameOf(namedService)] } },
     ]),
   );
+}
+
+/** A name that an image has only while one deployment (`runId`) builds. */
+export function temporaryName(runId: string, suffix: string): string {
+  return `${SWARM_IMAGE_DOMAIN}/building:${runId}-${suffix}`;
 }
 
 /** All names that a build of the project gives to images on this machine, normalised by `plainName`. */
