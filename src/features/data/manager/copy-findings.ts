@@ -1,5 +1,5 @@
-import { CopyCause, DataCopy_Kind, type DataRecord, type Finding } from '../../../api/index.js';
-import { argv, remedy } from '../../../base/index.js';
+import { CopyCause, DataCopy_Kind, type DataCopy, type DataRecord, type Finding } from '../../../api/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { departedMs } from '../model/found-copies.js';
 import { copiesOf, nodeTrouble } from '../model/index.js';
@@ -25,14 +25,17 @@ export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs
       subject: volume,
       what: `volume ${volume} on ${hostname} has ${content}`,
       why: 'the tasks use the restored volume, which lacks those writes',
-      ...remedy(
-        command && remedy('to return to that copy:', command),
-        'if you do not need it:',
-        argv`swarmctl data prune ${volume} --node ${hostname}`,
-      ),
+      ...remedy(command && remedy('to return to that copy:', command), deletionRemedy(record, copy)),
       sinceMs,
       nodeId,
       event: `${sinceMs}`,
     };
   });
+}
+
+/** `data prune` refuses a volume that is bound to a folder of the host. The nodes are not asked, but the record knows. */
+function deletionRemedy({ boundDirectory }: DataRecord, { volume, nodeId, hostname }: DataCopy): Remedy {
+  if (boundDirectory?.nodeId === nodeId)
+    return remedy(`if you do not need it, leave it: the swarm never deletes the host's folder ${boundDirectory.path}`);
+  return remedy('if you do not need it:', argv`swarmctl data prune ${volume} --node ${hostname}`);
 }
