@@ -1,5 +1,8 @@
-import { explainOlderLeader, type StackVolume } from '../../../api/index.js';
+import { CopyStanding, DataLoss_Fate, explainOlderLeader, type DataLoss, type StackVolume } from '../../../api/index.js';
 import { argv, Code, commandLine, counted, isSwarmError, listOf, oneLine, SwarmError } from '../../../base/index.js';
+import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
+import { listCopies } from '../../../features/data/client/copies.js';
+import { lossOf } from '../../../features/data/model/index.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
 import { askForVariables } from '../../../features/variables/client/stored-variables.js';
 import { confirm } from '../confirm.js';
@@ -7,7 +10,7 @@ import { nodeNames } from '../names.js';
 import { backupText } from '../render/last-backup.js';
 import { Failure } from '../render/report.js';
 import type { Session } from '../session.js';
-import { removeAndShow } from './remove.js';
+import { removeAndShow, wayBack } from './remove.js';
 
 /** Lists the stack's volumes, asks, removes the stack, and then deletes only the volumes that it has listed. */
 export async function removeWithVolumes(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
@@ -46,6 +49,8 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   const unsaved = chosen.filter(({ volume }) => volume?.backedUpAt === undefined).map(nameOf);
   if (losses.length === 0 && unsaved.length > 0)
     report.warn(`there is no known backup of ${listOf(unsaved)}, so those data will be lost for good`);
+  const staying = new Set(volumes.map(nameOf)).difference(new Set(chosen.map(nameOf)));
+  await report.warnOfLosses(await lossesForCompose(session, stack, [...staying]));
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
   let keepsData = chosen.length < volumes.length;
@@ -78,6 +83,26 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   if (!keepsData && variables.length > 0)
     await session.variables.updateVariables({ stack, remove: variables }, session.call);
   await report.result(`stack ${stack} is removed`);
+}
+
+/**
+ * If the stack has taken over a Compose project: the current files of those kept volumes that are no longer where
+ * Compose looks for them. They are uncertain losses, because the user may deploy the stack again instead.
+ */
+async function lossesForCompose(session: Session, stack: string, volumes: readonly string[]): Promise<DataLoss[]> {
+  const adopted = volumes.length === 0 ? undefined : await readAdopted(session, stack);
+  if (adopted === undefined) return [];
+  const { copies = [] } = (await listCopies(session, { volumes })) ?? {};
+  const outcome = 'stays there, but Compose would start without those files';
+  const advice = { text: 'to bring them back before you start Compose', command: wayBack(stack) };
+  return [...Map.groupBy(copies, ({ volume }) => volume).values()].flatMap((own) => {
+    const current = own.filter(({ standing }) => standing === CopyStanding.CURRENT);
+    const hasLeftDirectory = own.some(({ directory, isOutdated }) => directory !== '' && isOutdated);
+    if (!hasLeftDirectory && current.some(({ nodeId }) => nodeId === adopted.nodeId)) return [];
+    return current
+      .flatMap((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, outcome, advice) ?? [])
+      .map((loss) => ({ ...loss, isUncertain: true }));
+  });
 }
 
 /** Only warns, because a node that does not answer may never have had a task of the stack. */

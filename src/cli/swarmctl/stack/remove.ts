@@ -38,7 +38,7 @@ async function adviseWayBack(session: Session, stack: string): Promise<readonly 
 
 /** Compose would start on the directory from which a folder's files have moved away. */
 function outdatedDirectoryWarnings(stack: string, kept: readonly KeptVolume[]): readonly string[] {
-  return kept.filter(isPlain).flatMap(({ name, nodeIds, copies = [] }) => {
+  return kept.filter(isLocal).flatMap(({ name, nodeIds, copies = [] }) => {
     const remedy = `the current files are in volume ${name}, and ${wayBack(stack)} brings them back`;
     return copies
       .filter(({ directory, isOutdated }) => directory !== '' && isOutdated && nodeIds.length > 0)
@@ -104,9 +104,13 @@ export async function removeAndShow(
   return { lines, kept: begun.kept ?? [] };
 }
 
+function isLocal(volume: KeptVolume): volume is KeptVolume & { kind: 'local' } {
+  return volume.kind === 'local';
+}
+
 /** A local volume that nothing else uses. */
 function isPlain(volume: KeptVolume): volume is KeptVolume & { kind: 'local' } {
-  return volume.kind === 'local' && volume.user === undefined;
+  return isLocal(volume) && volume.user === undefined;
 }
 
 /** The plain volumes of a node share a line. With `--verbose`, each has one that tells how to delete it by hand. */
@@ -123,7 +127,7 @@ function keptLinesOf(session: Session, all: readonly KeptVolume[], names: Names)
   const others = volumes.filter((volume) => !plain.some((one) => one === volume));
   const lines = new Set([...byNode, ...others.map((volume) => keptLine(session, volume, names))]);
   const old = all
-    .filter(isPlain)
+    .filter(isLocal)
     .flatMap(({ copies = [] }) => copies.filter(({ isOutdated, directory }) => isOutdated && directory === ''));
   const oldLine = `kept ${old.length} old ${old.length === 1 ? 'copy' : 'copies'}; see ${session.command} data ls`;
   return [...[...lines].map(oneLine).sort(), ...(old.length === 0 ? [] : [oldLine])];
