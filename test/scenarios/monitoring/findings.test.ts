@@ -61,6 +61,19 @@ describe('the findings of a service', () => {
     expect(await after(10)).toEqual([]);
   });
 
+  it('say why a replica waits, although its earlier task has reported its end since', async () => {
+    const { cluster, run, service, after } = await swarm();
+    const worker = cluster.addWorker();
+    await cluster.step(5_000);
+    await service('create --name web --image sound --replicas 2 --replicas-max-per-node 1');
+    await after(5);
+    cluster.crash(worker, 'machine');
+    await after(60);
+    await run(`node pause ${worker.name}`);
+    cluster.start(worker);
+    expect(await after(170)).toEqual([expect.stringContaining('web runs 1 of 2 tasks: no suitable node')]);
+  });
+
   it('name the update that stopped a service, and the way back', async () => {
     const { service, after, findings } = await swarm();
     await service('create --name web --image sound');

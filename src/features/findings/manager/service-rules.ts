@@ -171,7 +171,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   if (!isDown && nowMs - sinceMs < LACK_MS) return undefined;
   const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
   if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
-  const tasks = latestFirst(idle.flatMap((replica) => replica?.tasks ?? []));
+  const tasks = latestFirst(idle.flatMap(tasksThatExplain));
   const hasReason = (task: Task): boolean =>
     (isRunnable(task) || hasCurrentSpec(task, facts)) && taskReason(task) !== '';
   const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
@@ -185,6 +185,16 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   return isDown
     ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
     : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
+}
+
+/**
+ * The tasks that may tell why a replica does not run. If one says why it waits, the earlier ones no longer matter, even
+ * if they have ended since, as the task of a lost node does when that node returns.
+ */
+function tasksThatExplain(replica: Replica | undefined): readonly Task[] {
+  const tasks = replica?.tasks ?? [];
+  const waiting = tasks.filter((task) => isLive(task) && taskReason(task) !== '');
+  return waiting.length > 0 ? waiting : tasks;
 }
 
 function neverHealthy(facts: ServiceFacts, shortage: Shortage | undefined): Problem | undefined {
