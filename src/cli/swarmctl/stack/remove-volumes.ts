@@ -1,4 +1,10 @@
-import { CopyStanding, DataLoss_Fate, explainOlderLeader, type DataLoss, type StackVolume } from '../../../api/index.js';
+import {
+  CopyStanding,
+  DataLoss_Fate,
+  explainOlderLeader,
+  type DataLoss,
+  type StackVolume,
+} from '../../../api/index.js';
 import { argv, Code, commandLine, counted, isSwarmError, listOf, oneLine, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
 import { listCopies } from '../../../features/data/client/copies.js';

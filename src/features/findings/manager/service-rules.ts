@@ -246,8 +246,10 @@ function failing(facts: ServiceFacts): Problem | undefined {
 
 /** The tasks of a slot since another version last ran there. Earlier failures of a redeployed version do not count. */
 function sinceReplacement({ tasks: slot }: Replica, facts: ServiceFacts): readonly Task[] {
-  const replaced = slot.findIndex((task) => !hasCurrentSpec(task, facts) && taskState(task) >= TaskState.RUNNING);
-  return (replaced < 0 ? slot : slot.slice(0, replaced)).filter((task) => hasCurrentSpec(task, facts));
+  const other = slot.find((task) => !hasCurrentSpec(task, facts) && taskState(task) >= TaskState.RUNNING);
+  // The times decide, and not the order: a rollback's first task may be exactly as old as the failed version's last.
+  const sinceMs = other === undefined ? -Infinity : createdMs(other);
+  return slot.filter((task) => createdMs(task) >= sinceMs && hasCurrentSpec(task, facts));
 }
 
 function pausedUpdate(facts: ServiceFacts): Problem | undefined {
