@@ -103,6 +103,35 @@ describe('a swarm that is restored from before a move', () => {
     expect([runningOn(), findings()]).toEqual([['w2'], []]);
   });
 
+  it.each([
+    ['never had the volume', [], ['data move pg --to w2']],
+    ['had the source of a move', ['data move pg --to w2', 'data move pg --to w1 --replace'], ['data move pg --to w2 --replace']],
+    [
+      'had a copy that was given up, and is used again',
+      ['data move pg --to w2', 'data assign pg --node w1 --yes'],
+      ['data assign pg --node w2 --yes'],
+    ],
+    [
+      'had a copy that was given up, and then replaced',
+      ['data move pg --to w2', 'data assign pg --node w1 --yes'],
+      ['data move pg --to w2 --replace'],
+    ],
+    ['got the volume from a third node', ['nodes w3'], ['data move pg --to w3', 'data move pg --to w2']],
+  ])('calls the newer files no old copy, on a node that %s', async (_, beforeBackup, afterBackup) => {
+    await run(...beforeBackup);
+    await restoreAfter(...afterBackup);
+    expect(await dialogue.answer('data ls --old')).not.toMatch(/^pg +w2/m);
+    expect(await dialogue.answer('data assign pg --node w2')).toMatch(
+      /Tasks will use the copy of pg on w2, which has the newer files/,
+    );
+  });
+
+  it('does not describe a copy by an outdated record while the recorded node is down', async () => {
+    await run('data move pg --to w2', 'data assign pg --node w1 --yes', 'advance 5s', 'lose w1', 'advance 1m');
+    await restoreAfter('data assign pg --node w2 --yes');
+    expect(await dialogue.answer('data assign pg --node w2')).toContain('Tasks will use the volume pg that w2 has.');
+  });
+
   it('does the same for a node that was down when its volume was given up', async () => {
     await restoreAfter('lose w1', 'advance 1m', 'data assign pg --node w2 --yes', 'advance 1m', 'return w1');
     expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);

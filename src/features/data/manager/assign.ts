@@ -7,6 +7,7 @@ import {
   DataLoss_Fate,
   DataRecordSchema,
   plainNotice,
+  VolumeTrouble,
   warningNotice,
   withOldNotes,
   type AssignDataRequest,
@@ -19,9 +20,10 @@ import {
 import { argv, commandLine } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { memberKeyOf, memberOf } from '../../../specs/members.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { lossesOfFellows } from '../model/fellow-volumes.js';
 import {
+  baseName,
   byLastUse,
   checkOf,
   copiesOf,
@@ -41,6 +43,7 @@ import {
   type KnownCopy,
 } from '../model/index.js';
 import { membersTiedTo, otherMembersOn } from '../model/member-nodes.js';
+import { askNodes } from './ask-nodes.js';
 import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -67,7 +70,7 @@ export async function assign(
   const notices: Notice[] = [];
   const outdated = new Set<string>();
   for (const target of targets) {
-    const { text, isMarked } = await consequenceOf(target, deps);
+    const { text, isMarked } = await consequenceOf(target, deps, signal);
     notices.push(plainNotice(text));
     if (isMarked) outdated.add(target.volume);
   }
@@ -214,7 +217,8 @@ interface Consequence {
  * Says in a sentence which files the tasks will get on the target node. It also has that node remove any partial copy
  * from an interrupted move. If the node has rejoined under a new id, no record knows of such a copy.
  */
-async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise<Consequence> {
+async function consequenceOf(target: RemoteVolume, deps: DataDeps, signal: AbortSignal): Promise<Consequence> {
+  const { store } = deps;
   const { volume, nodeId, nodeName } = target;
   const record = store.view((tx) => dataRecord(tx, volume));
   const canInspect = await target.ask({ case: 'inspect', value: true }).then(
@@ -233,10 +237,33 @@ async function consequenceOf(target: RemoteVolume, { store }: DataDeps): Promise
   store.view((tx) => checkNoStrayTask(tx, target, state));
   if (!state.exists) return saying(`${nodeName} has no volume ${volume}: tasks will start on an EMPTY one.`);
   const isMarked = Boolean((await target.stampIfAble())?.stamp?.movedTo);
-  const copy = store.view((tx) => copiesOf(tx, volume)).find((one) => isAt(one, { nodeId, name: volume }));
+  const copy = await copyOn(target, deps, signal);
   const { cause = CopyCause.UNKNOWN } = copy?.departure ?? {};
-  if (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE)
+  if (copy?.isSuccessor === true || (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE))
     return saying(`Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.`, isMarked);
   const which = isMarked || copy?.isOutdated === true ? 'OLDER copy of' : 'volume';
   return saying(`Tasks will use the ${which} ${volume} that ${nodeName} has.`, isMarked);
+}
+
+/**
+ * Asks the nodes whose stamps tell what the target's copy holds. The record alone may describe earlier files on that
+ * node, as after a restore of the swarm.
+ */
+async function copyOn(
+  { volume, nodeId }: RemoteVolume,
+  deps: DataDeps,
+  signal: AbortSignal,
+): Promise<KnownCopy | undefined> {
+  const place = { nodeId, name: volume };
+  const nodeIds = deps.store.view((tx) => {
+    const record = dataRecord(tx, volume);
+    if (record === undefined) return [];
+    // The volume may have moved several times since the record was written, and any node may have been on its way.
+    if (checkOf(record)?.trouble === VolumeTrouble.OUTDATED) return tx.find('node', by.all()).map(({ id }) => id);
+    return record.formerCopies.some((former) => isAt(former, place)) ? [nodeId] : [];
+  });
+  const options = { timeoutMs: URGENT_SEARCH.listMs, names: [volume] };
+  const { byName, answeredNodeIds } = await askNodes(nodeIds, deps, signal, options);
+  const sights = { instances: byName.get(baseName({ name: volume })) ?? [], answeredNodeIds };
+  return deps.store.view((tx) => copiesOf(tx, volume, sights)).find((one) => isAt(one, place));
 }

@@ -71,7 +71,7 @@ export function returnCommand(
 
 function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolean {
   const { standing, isSeen, isOutdated, departure, instance } = copy;
-  if (!isSeen || standing === CopyStanding.CURRENT) return false;
+  if (!isSeen || standing === CopyStanding.CURRENT || copy.isSuccessor === true) return false;
   if (isOutdated || departure?.cause !== CopyCause.UNKNOWN) return true;
   // Only its name ties it to the volume. It may be a replica's, or belong to somebody else.
   if (instance === undefined || instance.hasDriver) return false;

@@ -26,7 +26,7 @@ const NO_SIGHTS: CopySights = { instances: [], answeredNodeIds: new Set() };
 const BREAKS: readonly (CopyCause | undefined)[] = [CopyCause.RESTORE, CopyCause.UNDO, CopyCause.ASSIGN];
 
 /** A copy, and what its node has listed. A copy on a node that has not answered has no instance, nor has a folder. */
-export type KnownCopy = DataCopy & { readonly instance: VolumeInstance | undefined };
+export type KnownCopy = DataCopy & Pick<FoundCopy, 'isSuccessor'> & { readonly instance: VolumeInstance | undefined };
 
 /** One volume and its copies. */
 interface Family {
@@ -94,7 +94,7 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
     sizeBytes: instance?.details?.sizeBytes,
     ...judge(copy, family),
   });
-  return { ...described, instance };
+  return { ...described, instance, ...(copy.isSuccessor === true && { isSuccessor: true }) };
 }
 
 /** Whether the current copy may have only what it got from another one. */
@@ -116,6 +116,8 @@ function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'co
       `the ${isOutdated ? 'earlier' : 'current'} files of ${family.volume}, whose volume was removed there`,
     );
   if (instance?.details?.isEmpty === true) return { standing: CopyStanding.CONTAINED, content: 'no files' };
+  if (copy.isSuccessor === true)
+    return unknown(`the newer files that have taken the place of those on ${homeOf(copy, family)}`);
   const { cause } = departure;
   // A label says what was set aside, but not whether another copy has the same.
   if (kind === DataCopy_Kind.ASIDE && (former === undefined || cause === CopyCause.MOVE))

@@ -30,6 +30,8 @@ export interface FoundCopy {
   readonly instance?: VolumeInstance;
   /** What the volume's record remembers of it. */
   readonly former?: FormerCopy | undefined;
+  /** It has taken the place of the recorded copy, and the record is older than that: see {@link successorAmong}. */
+  readonly isSuccessor?: boolean;
 }
 
 /** Finds the copies that nodes have listed, and those that the store expects on the nodes that have not answered. */
@@ -40,6 +42,7 @@ export function findCopies(
   { instances, answeredNodeIds }: CopySights,
 ): readonly FoundCopy[] {
   const currentNodeIds = currentNodesOf(tx, volume, record, instances);
+  const successor = record && successorAmong(tx, record, instances);
   const seen = instances.flatMap((instance): readonly FoundCopy[] => {
     const { name, nodeId, movedTo, labels } = instance;
     const folder = folderBeside(instance);
@@ -50,7 +53,7 @@ export function findCopies(
     if (isSetAside(instance)) return [asideCopy(tx, instance, record)];
     const isBeingFilled = record !== undefined && moveTarget(record) === nodeId;
     if (name !== volume || isBeingFilled || COPY_LABEL in labels) return [];
-    return [unusedCopy(instance, record), ...folder];
+    return [instance === successor ? successorCopy(instance) : unusedCopy(instance, record), ...folder];
   });
   // Nodes do not list an anonymous volume until it has a stamp.
   const mayBeUnlisted = isAnonymousName(volume) && !(record && checkOf(record)?.stampId);
@@ -91,6 +94,37 @@ function currentNodesOf(
   const isOnHome = stamped.length === 0 || stamped.some(({ nodeId }) => nodeId === record.nodeId);
   const home = isOnHome ? record.nodeId : (stamped[0]?.nodeId ?? '');
   return new Set([home, ...nodesUsing(tx, volume)].filter((id) => id !== ''));
+}
+
+/**
+ * The copy that has taken the place of the recorded one without the record's knowledge, as when the swarm is restored
+ * from an earlier backup. The stamp of each outdated copy names the next node, so this follows them to the last one.
+ */
+function successorAmong(
+  tx: ReadTransaction,
+  record: DataRecord,
+  instances: readonly VolumeInstance[],
+): VolumeInstance | undefined {
+  const copies = instances.filter(({ name }) => name === record.volume);
+  const recorded = copies.find(({ nodeId }) => nodeId === record.nodeId);
+  const unvisited = new Set(copies.filter((copy) => copy !== recorded));
+  let hostname = recorded?.movedTo ?? checkOf(record)?.movedTo;
+  while (hostname) {
+    const [next, ...namesakes] = [...unvisited].filter(
+      ({ nodeId }) => tx.get('node', nodeId)?.description?.hostname === hostname,
+    );
+    if (next === undefined || namesakes.length > 0) return undefined;
+    if (next.movedTo === '') return next;
+    unvisited.delete(next);
+    hostname = next.movedTo;
+  }
+  return undefined;
+}
+
+/** What the record remembers of that node is about earlier files, so none of it applies. */
+function successorCopy(instance: VolumeInstance): FoundCopy {
+  const why = departure(CopyCause.UNKNOWN, undefined);
+  return { ...currentCopy(instance.name, instance.nodeId), instance, departure: why, isSuccessor: true };
 }
 
 /** The node of the last task of each replica, so that a stopped service keeps its copies. */
@@ -145,8 +179,10 @@ function unusedCopy(instance: VolumeInstance, record: DataRecord | undefined): F
   // A node that has stamps and was told would have marked the copy. So an unmarked volume there is somebody else's.
   const mayBeRecorded = movedTo !== '' || stampId === undefined || record?.untoldNodeIds.includes(nodeId) === true;
   const formers = (record === undefined ? [] : formerCopiesOf(record)).filter((one) => !one.isDeleted);
+  // If that node was told, and the mark is gone, tasks have used the copy again since the record was written.
+  const isUsedAgain = !mayBeRecorded && record?.formerCopies.some((one) => isAt(one, instance)) === true;
   const former =
-    formers.find((one) => one.name === name && one.stampId !== '' && one.stampId === stampId) ??
+    formers.find((one) => !isUsedAgain && one.name === name && one.stampId !== '' && one.stampId === stampId) ??
     formers.find((one) => isAt(one, instance) && (mayBeRecorded || one.departure?.cause === CopyCause.SCALING));
   const stored = former?.departure ?? instance.departure ?? departure(CopyCause.UNKNOWN, undefined);
   // Only the source of a move gets a fingerprint, so that proves a move which an earlier release has not recorded.
