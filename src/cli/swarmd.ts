@@ -40,8 +40,8 @@ program.addCommand(removeNetworksCommand(program).copyInheritedSettings(program)
 program.addCommand(stopTasksCommand(program).copyInheritedSettings(program));
 
 program.parseAsync().catch((error: unknown) => {
-  process.stderr.write(`swarmd: ${errorText(error)}\n`);
-  process.exitCode = 1;
+  // A timer or socket that was left open must not keep the process alive: systemd restarts it only after it has ended.
+  process.stderr.write(`swarmd: ${errorText(error)}\n`, () => process.stdout.write('', () => process.exit(1)));
 });
 
 function checkedFlags(parsed: typeof program): DaemonFlags {

@@ -1,12 +1,13 @@
 import { dirname } from 'node:path';
 
-import { newId } from '../base/index.js';
+import { canceled, errorText, LinkedController, newId } from '../base/index.js';
 import { rootIssuer } from '../ca/index.js';
 import {
   auditedApi,
   engineRoutes,
   EventLog,
   GuardedPrunes,
+  jsonResponse,
   offeredVersion,
   Router,
   type LocalNode,
@@ -92,9 +93,15 @@ export async function runEngine(
   const audited = auditedApi(router, node, () => users()?.audit);
   const resumed = Promise.withResolvers<void>();
   let isResumed = false;
-  // Requests wait until the node of a previous run is ready, or its timeout has passed.
+  let startFailure: string | undefined;
+  // Requests wait until the node of a previous run is ready, or its timeout has passed. They are refused if it cannot
+  // start, because they would take this machine for one without a swarm, and an init or join could erase its state.
+  const handleAfterStart: Router['handle'] = async (request) => {
+    await resumed.promise;
+    return startFailure === undefined ? audited.handle(request) : jsonResponse(503, { message: startFailure });
+  };
   const answers: Pick<Router, 'handle'> = {
-    handle: (request) => (isResumed ? audited.handle(request) : resumed.promise.then(() => audited.handle(request))),
+    handle: (request) => (isResumed ? audited.handle(request) : handleAfterStart(request)),
   };
   const access = await engineAccess(flags, address, { disk, log, environment: process.env });
   if (address.kind === 'unix') {
@@ -105,6 +112,8 @@ export async function runEngine(
     hasSessions: true,
   }).catch(blameOn(urlName));
   let userServer: HttpServer | undefined;
+  using life = new LinkedController(signal);
+  const loops: Promise<void>[] = [];
   try {
     const { listenUsers } = flags;
     if (listenUsers !== undefined) {
@@ -112,20 +121,25 @@ export async function runEngine(
       const serving = { ...deps, node: () => current.node, gateway: machine?.gateway };
       userServer = await serveUsers({ ...flags, listenUsers }, [versions, { context, events, router, users }], serving);
     }
+    loops.push(events.run(life.signal), node.followAddressChanges(life.signal));
+    if (prunes !== undefined) loops.push(prunes.run(life.signal));
     await Promise.all([
-      events.run(signal),
-      prunes?.run(signal),
+      ...loops,
       startNode().then(() => {
         isResumed = true;
         resumed.resolve();
         log.info({ 'engine.api': url }, 'Engine API is served');
       }),
-      node.followAddressChanges(signal),
     ]);
+  } catch (error) {
+    if (!signal.aborted) startFailure = `swarmd cannot start: ${errorText(error)}`;
+    throw error;
   } finally {
+    life.abort(canceled('the Engine API'));
     resumed.resolve();
     await Promise.all([server.close(), userServer?.close()]);
     await node.stop();
+    await Promise.allSettled(loops);
   }
 }
 
