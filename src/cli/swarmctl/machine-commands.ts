@@ -46,10 +46,11 @@ const DOWNGRADE_ADVICE =
   'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
 
 const ADD_ADVICE = { text: 'to add the next machine', command: 'swarmctl node add HOST --manager' };
-const RESTORE_ADVICE = {
-  text: 'services wait for their volumes; to restore them',
-  command: 'swarmctl data restore --all',
-};
+/** Right after a restore, the other nodes have yet to return or to count as down. So it is unknown what is lost. */
+const RESTORE_ADVICE = [
+  { text: 'to see whether services wait for their volumes, run in a minute', command: 'swarmctl cluster doctor' },
+  { text: 'if nodes were lost, to restore their volumes', command: 'swarmctl data restore --all' },
+];
 
 const CLEAR_TEXT_REASONS = {
   declined: 'you gave --no-encrypt',
@@ -150,7 +151,7 @@ export async function add(first: Session, world: World, host: string, flags: Add
     throw refusal(`${host} is a node, but paths between nodes are closed: open them as said above`);
   const role = init ? `the manager behind the docker context ${context}` : 'a node of the swarm';
   const result = oneLine(`${host}: ${isChanged ? `it is ${role}` : `nothing to do: it is ${role} already`}`);
-  const next = [...(init ? [ADD_ADVICE] : []), ...(restore === undefined ? [] : [RESTORE_ADVICE])];
+  const next = [...(init ? [ADD_ADVICE] : []), ...(restore === undefined ? [] : RESTORE_ADVICE)];
   await session.report.result(result, { next });
 }
 

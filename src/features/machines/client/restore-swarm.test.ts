@@ -35,6 +35,8 @@ describe('node add --restore', () => {
     const { code, err } = await fleet.run(RESTORE);
     expect(code, err).toBe(0);
     expect(err).toMatch(/with 1 built image.*removing the lost manager lost.*data restore --all/s);
+    // The nodes have yet to return or to count as down, so nobody knows whether a service waits.
+    expect(err).toMatch(/to see whether services wait.*cluster doctor.*if nodes were lost.*data restore --all/s);
     expect([fleet.changes, m1.flags]).toEqual([CHANGES, ['--listen-users', ':2376']]);
     expect(m1.engineConfig).toContain('max-size');
     expect(
