@@ -106,7 +106,7 @@ export async function prepare(
   if (address === adding.request.advertiseAddr && !facts.addresses.some((one) => one.address === address)) {
     await report({ kind: 'foreign address', address });
   }
-  if (adding.request.portCheck !== false) problems.push(...(await checkPorts(adding, address)));
+  if (adding.request.portCheck !== false) problems.push(...(await checkPorts(adding, address, facts)));
   if (adding.request.restore !== undefined && problems.length === 0 && facts.docker !== undefined) {
     await report({ kind: 'reading backup' });
     await machine.restore(adding.request.restore, address, 'staged');
@@ -122,7 +122,7 @@ async function addressOf({ machine, request, swarm }: AddContext, facts: Facts):
   return address === undefined ? { problem: `it has no route to the manager ${manager}: connect them` } : { address };
 }
 
-async function checkPorts(adding: AddContext, address: string): Promise<readonly string[]> {
+async function checkPorts(adding: AddContext, address: string, { hasNetworkProcess }: Facts): Promise<readonly string[]> {
   const { connection, workstation, machine, request, swarm, report } = adding;
   await report({ kind: 'testing ports', address });
   await using connections = new AsyncDisposableStack();
@@ -141,5 +141,6 @@ async function checkPorts(adding: AddContext, address: string): Promise<readonly
   const silent = others.length - peers.filter((peer) => peer.machine !== undefined).length;
   if (silent > 0) await report({ kind: 'peers without ssh', count: silent });
   const isManager = swarm === undefined || request.manager === true;
-  return await portProblems(machine, { address, isManager, dataPort: swarm?.dataPort ?? DEFAULT_VXLAN_PORT }, peers);
+  const dataPort = swarm?.dataPort ?? DEFAULT_VXLAN_PORT;
+  return await portProblems(machine, { address, isManager, dataPort, hasNetworkProcess }, peers);
 }

@@ -190,6 +190,15 @@ describe('node add', () => {
     await ok('--context prod node add m3 --no-port-check');
   });
 
+  it('takes the ports of its own network process, which outlives a wiped state, for no other program', async () => {
+    m2.busyPorts = ['2377/tcp', '7946/tcp', '7946/udp', '4789/udp'];
+    expect(await refused(JOIN)).toContain('7946/tcp, 7946/udp, 4789/udp: stop it');
+    m2.facts = { hasNetworkProcess: true };
+    expect(await refused('--context prod node add m2 --manager')).toContain('is listening on 2377/tcp: stop it');
+    m2.busyPorts = ['7946/tcp', '7946/udp', '4789/udp'];
+    await ok(JOIN);
+  });
+
   it('says which ports it could not test', async () => {
     fleet.contexts.set('prod', 'ssh://root@gone');
     expect(await ok(JOIN)).toMatch(/m1 cannot help.*\n.*tested only after the join for 1 of the nodes/);

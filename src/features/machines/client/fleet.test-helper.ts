@@ -157,6 +157,9 @@ export class FakeMachine implements Machine {
     return this.running !== this.failsWith && !this.isLocked;
   }
 
+  /** The ports at which a program listens already. */
+  busyPorts: readonly string[] = [];
+
   async gatherFacts(): Promise<Facts> {
     const { name, role, running, installed } = this;
     const state = role === undefined ? 'inactive' : this.isLocked ? 'locked' : 'active';
@@ -182,6 +185,7 @@ export class FakeMachine implements Machine {
       savedNodeId: role && running && name,
       isSavedManager: role === 'manager',
       hasStaged: this.staged !== undefined,
+      hasNetworkProcess: false,
       ...this.facts,
     };
   }
@@ -219,7 +223,7 @@ export class FakeMachine implements Machine {
     const reached = plan.send
       .filter((probe) => probe.protocol === 'tcp' && !closed.has(`${nameOf(probe.host)} ${portText(probe)}`))
       .map((probe) => `${probe.host} ${portText(probe)}`);
-    return { busy: [], heard, reached };
+    return { busy: this.busyPorts, heard, reached };
   }
 
   async install(): Promise<void> {

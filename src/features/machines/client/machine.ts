@@ -129,6 +129,8 @@ export interface Facts {
   /** Whether the saved certificate is a manager's. This is known even while the node does not answer. */
   readonly isSavedManager: boolean;
   readonly hasStaged: boolean;
+  /** Whether the network process of this machine's swarmd holds the gossip port. It outlives swarmd and its state. */
+  readonly hasNetworkProcess: boolean;
 }
 
 export interface DockerFacts {

@@ -2,7 +2,7 @@ import type { Machine } from './machine.js';
 import { portText, type Port, type ProbePlan, type ProbeResult } from './port-probe.js';
 
 const MANAGER_PORT: Port = { protocol: 'tcp', port: 2377 };
-const GOSSIP_PORT = 7946;
+export const GOSSIP_PORT = 7946;
 
 /** How long to wait for a probe before it counts as lost. Probes are sent five times a second. */
 const WAIT_MS = 8_000;
@@ -23,6 +23,8 @@ export interface JoiningNode {
   readonly address: string;
   readonly isManager: boolean;
   readonly dataPort: number;
+  /** If so, the ports of the overlay networks are in use already, and swarmd takes them over when it joins. */
+  readonly hasNetworkProcess: boolean;
 }
 
 /** Tests the ports between a machine with a staged package and the nodes. Returns the problems. */
@@ -96,8 +98,9 @@ function problemsIn(
     [...Map.groupBy(peers, (peer, at) => closed(peer, at).join(', '))]
       .filter(([ports]) => ports !== '')
       .map(([ports, all]) => [ports, all.map(({ name, host }) => `${name} (${host})`).join(', ')]);
+  const taken = own.hasNetworkProcess ? busy.filter((port) => port === portText(MANAGER_PORT)) : busy;
   return [
-    ...(busy.length === 0 ? [] : [`another program is listening on ${busy.join(', ')}: stop it (ss -lntup names it)`]),
+    ...(taken.length === 0 ? [] : [`another program is listening on ${taken.join(', ')}: stop it (ss -lntup names it)`]),
     ...grouped(closedIn).map(
       ([ports, names]) =>
         `${names} cannot reach ${ports} at ${own.address}: open that in the firewalls, or choose another address with --advertise-addr`,

@@ -4,6 +4,7 @@ import { NAMESPACE_LABEL } from '../../../api/index.js';
 import { readJson } from '../../../base/index.js';
 import { MEMBER_OF_LABEL, PREVIEW_LABEL } from '../../../specs/labels.js';
 import type { Build, DockerFacts, Facts, MemberSummary, NodeSummary } from './machine.js';
+import { GOSSIP_PORT } from './ports.js';
 import { API_SOCKET, UNIT_FILES } from './setup/units.js';
 
 export const INSTALLED = '/opt/swarmkit-ts';
@@ -29,6 +30,7 @@ export const SURVEY_SCRIPT = `
 tell() { printf 'fact %s ' "$1"; shift; { "$@" 2>/dev/null || true; } | base64 | tr -d '\\n'; echo; }
 pid() { systemctl show --property MainPID --value "$1" 2>/dev/null || echo 0; }
 missing() { for name; do command -v "$name" >/dev/null || echo "$name"; done; }
+listener() { ss -lntp "sport = :$1" 2>/dev/null | sed -n 's/.*pid=\\([0-9]*\\).*/\\1/p' | grep -m 1 . || echo 0; }
 tell hostname uname -n
 tell processor uname -m
 tell missing missing docker ip nft iptables nsenter dpkg
@@ -42,6 +44,7 @@ tell build cat ${INSTALLED}/build.json
 tell dpkg dpkg-query --show --showformat '\${db:Status-Status}' swarmkit-ts
 tell unit cat ${UNIT_FILES.service}
 tell running readlink "/proc/$(pid swarmd)/exe"
+tell gossip cat "/proc/$(listener ${GOSSIP_PORT})/cmdline"
 tell certificate cat ${STATE_DIRECTORY}/swarm/certificates/swarm-node.crt
 tell now date +%s
 `;
@@ -77,6 +80,7 @@ export function parseSurvey(output: string): Facts {
     runsInstalled: text('running').startsWith(`${INSTALLED}/`) && !text('running').endsWith(' (deleted)'),
     ...savedNode(text('certificate')),
     hasStaged: lines('paths').includes(STAGED),
+    hasNetworkProcess: text('gossip').split('\0')[0] === `swarmd-network ${STATE_DIRECTORY}`,
   };
 }
 
