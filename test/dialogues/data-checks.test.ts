@@ -105,7 +105,11 @@ describe('a swarm that is restored from before a move', () => {
 
   it.each([
     ['never had the volume', [], ['data move pg --to w2']],
-    ['had the source of a move', ['data move pg --to w2', 'data move pg --to w1 --replace'], ['data move pg --to w2 --replace']],
+    [
+      'had the source of a move',
+      ['data move pg --to w2', 'data move pg --to w1 --replace'],
+      ['data move pg --to w2 --replace'],
+    ],
     [
       'had a copy that was given up, and is used again',
       ['data move pg --to w2', 'data assign pg --node w1 --yes'],

@@ -122,7 +122,11 @@ async function addressOf({ machine, request, swarm }: AddContext, facts: Facts):
   return address === undefined ? { problem: `it has no route to the manager ${manager}: connect them` } : { address };
 }
 
-async function checkPorts(adding: AddContext, address: string, { hasNetworkProcess }: Facts): Promise<readonly string[]> {
+async function checkPorts(
+  adding: AddContext,
+  address: string,
+  { hasNetworkProcess }: Facts,
+): Promise<readonly string[]> {
   const { connection, workstation, machine, request, swarm, report } = adding;
   await report({ kind: 'testing ports', address });
   await using connections = new AsyncDisposableStack();

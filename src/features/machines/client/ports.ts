@@ -100,7 +100,9 @@ function problemsIn(
       .map(([ports, all]) => [ports, all.map(({ name, host }) => `${name} (${host})`).join(', ')]);
   const taken = own.hasNetworkProcess ? busy.filter((port) => port === portText(MANAGER_PORT)) : busy;
   return [
-    ...(taken.length === 0 ? [] : [`another program is listening on ${taken.join(', ')}: stop it (ss -lntup names it)`]),
+    ...(taken.length === 0
+      ? []
+      : [`another program is listening on ${taken.join(', ')}: stop it (ss -lntup names it)`]),
     ...grouped(closedIn).map(
       ([ports, names]) =>
         `${names} cannot reach ${ports} at ${own.address}: open that in the firewalls, or choose another address with --advertise-addr`,

@@ -132,7 +132,9 @@ function quorumLost(headcount: string, missing: number, reports: readonly Manage
       `start swarmd or docker on ${gone.join(', ')}`,
       'if they are permanently lost, save what is here with',
       argv`swarmctl cluster backup FILE`,
-      'then make this manager the only one: stop its swarmd and start it again, this once, with --force-new-cluster added',
+      'then make this manager the only one, on its machine:',
+      argv`docker swarm init --force-new-cluster`,
+      'if its swarmd has no --engine-api, instead restart it, this once, with --force-new-cluster added',
     ),
   };
 }
@@ -200,6 +202,7 @@ export function stoppedManagerRemedy(hasAutolock: boolean): Remedy {
     'if its log reports damage or lost entries, run there:',
     argv`swarmd recover`,
     hasAutolock && remedy('if it runs, it may wait for its unlock key, so run there:', argv`docker swarm unlock`),
+    hasAutolock && 'if the key was rotated while it was away, it needs the key from before',
   );
 }
 

@@ -40,7 +40,9 @@ function diverged({ name, nodeId }: ManagerReport, hasLeader: boolean): Diagnosi
         )
       : remedy(
           'start all managers, so that those with the same log can elect a leader',
-          'if too few are left, restart the one whose changes you want to keep, this once, with --force-new-cluster added; that gives up the changes of the others',
+          'if too few are left, give up the changes of the others by running on the one that you want to keep:',
+          argv`docker swarm init --force-new-cluster`,
+          'if its swarmd has no --engine-api, instead restart it, this once, with --force-new-cluster added',
         )),
   };
 }

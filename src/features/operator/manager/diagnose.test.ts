@@ -95,6 +95,15 @@ const texts = (examined: ExamineResponse): string =>
     .join('\n');
 
 describe('a diagnosis', () => {
+  it('names the command that forces a new cluster, and the earlier key that a locked manager may need', () => {
+    const self = said(1, 3, { leaderId: 0n, lostQuorum: true, autolock: true, lockedAtRest: true });
+    const text = diagnose(response(self, [silent(2), silent(3)]), NOW_MS)
+      .map(({ action }) => action)
+      .join('\n');
+    expect(text).toContain('docker swarm init --force-new-cluster');
+    expect(text).toContain('if the key was rotated while it was away');
+  });
+
   it('finds nothing wrong with three managers that are well', () => {
     expect(diagnose(three(), NOW_MS)).toEqual([]);
   });
