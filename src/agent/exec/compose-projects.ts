@@ -63,7 +63,7 @@ export interface ComposeProjects {
   setAside(aside: ContainerAside, signal: AbortSignal): Promise<boolean>;
   /** Removes the container, but not its anonymous volumes. */
   remove(id: string, signal: AbortSignal): Promise<void>;
-  /** Removes the network, unless it is in use, or a stopped container of a Compose service needs it. */
+  /** Removes the network, unless it is in use. */
   removeNetwork(id: string, signal: AbortSignal): Promise<void>;
   runsTasksOf(stack: string, signal: AbortSignal): Promise<boolean>;
 }

@@ -162,13 +162,19 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     expect(await shell(folder, list)).toBe(before);
   });
 
-  useSteps()('surprise: a stopped container of another profile can still start', async () => {
-    const folder = `${home}/srv/tools`;
-    await writeFiles(folder, composeFile({ web: IDLE, admin: { ...IDLE, profiles: ['admin'] } }));
-    await shell(folder, 'docker compose --profile admin up -d; docker stop tools-admin-1');
-    await shell(folder, 'swarmctl stack deploy tools --adopt --yes; swarmctl stack deploy tools --yes');
-    await shell(folder, 'swarmctl stack rm tools --to-compose --yes; docker compose --profile admin up -d');
-  });
+  useSteps()(
+    'surprise: a stopped container of another profile blocks no deployment, and can be recreated',
+    async () => {
+      const folder = `${home}/srv/tools`;
+      await writeFiles(folder, composeFile({ web: IDLE, admin: { ...IDLE, profiles: ['admin'] } }));
+      await shell(folder, 'docker compose --profile admin up -d; docker stop tools-admin-1');
+      await shell(folder, 'swarmctl stack deploy tools --adopt --yes; swarmctl stack deploy tools --yes');
+      await shell(
+        folder,
+        'swarmctl stack rm tools --to-compose --yes; docker compose --profile admin up -d --force-recreate',
+      );
+    },
+  );
 
   const busyStep = useSteps();
   for (let count = 1; count <= BUSY_TAKEOVERS; count++)

@@ -17,7 +17,6 @@ type Entry = { readonly Id: string; readonly State?: string; readonly Labels: Re
 function begin(answers: Record<string, object> = {}, lists: Record<string, Entry[]> = {}) {
   const changes: EngineRequest[] = [];
   const call = async (request: EngineRequest) => {
-    if (request.method === 'GET') return lists[request.path] ?? [];
     changes.push(request);
     return answers[request.path];
   };
@@ -83,16 +82,6 @@ it('removes a network only if no container is connected', async () => {
   await projects.removeNetwork('used', NEVER);
   await projects.removeNetwork('empty', NEVER);
   expect(changes).toEqual([{ method: 'DELETE', path: '/networks/empty' }]);
-});
-
-it.each([
-  ['keeps', 'of a service', 'False', 0],
-  ['removes', 'of docker compose run', 'True', 1],
-])('%s the network of a stopped container %s', async (_, __, isOneOff, removals) => {
-  const stopped = { Id: 'tool', State: 'exited', Labels: { ...OF_SHOP, 'com.docker.compose.oneoff': isOneOff } };
-  const { projects, changes } = begin({ '/networks/default': {} }, { '/containers/json': [stopped] });
-  await projects.removeNetwork('default', NEVER);
-  expect(changes).toHaveLength(removals);
 });
 
 it('binds a folder only if no volume of that name has other files', async () => {

@@ -172,13 +172,6 @@ export class EngineProjects implements ComposeProjects {
   async removeNetwork(id: string, signal: AbortSignal): Promise<void> {
     const network = await this.engine.find<{ readonly Containers?: object | null }>(networkPath(id), signal);
     if (Object.keys(network?.Containers ?? {}).length > 0) return;
-    // A stopped container that stays, such as one of another profile, could not start again without this very network.
-    const query = { all: true, filters: JSON.stringify({ network: [id] }) };
-    const stopped = await this.engine.call<ContainerEntry[]>(
-      { method: 'GET', path: '/containers/json', query },
-      signal,
-    );
-    if (stopped.some((entry) => composeContainerOf(entry)?.isOneOff === false)) return;
     await this.engine.callIfPresent({ method: 'DELETE', path: networkPath(id) }, signal);
   }
 
