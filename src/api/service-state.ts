@@ -22,10 +22,14 @@ export function isPaused({ updateStatus }: Service): boolean {
   return updateStatus?.state === PAUSED || updateStatus?.state === ROLLBACK_PAUSED;
 }
 
-export function hasRolledItselfBack({ updateStatus, previousSpec }: Service): boolean {
-  const state = updateStatus?.state;
+export function hasRolledItselfBack(service: Service): boolean {
   // A rollback by a user leaves a previous spec, to which the service can return.
-  if (previousSpec !== undefined) return false;
+  return service.previousSpec === undefined && isLastUpdateRollback(service);
+}
+
+/** Whether the service's last update is a rollback, by itself or by a user, which may be unfinished. */
+export function isLastUpdateRollback({ updateStatus }: Service): boolean {
+  const state = updateStatus?.state;
   return state === ROLLBACK_STARTED || state === ROLLBACK_PAUSED || state === ROLLBACK_COMPLETED;
 }
 

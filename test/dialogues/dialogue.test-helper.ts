@@ -74,7 +74,7 @@ export class ServiceDialogue {
     nodes: (words) => this.#addNodes(words),
     image: ([name = '', ...words]) => void this.#images.set(name, { ...ORDINARY, ...scriptOf(words) }),
     advance: ([time = '']) => this.#advance(parseMilliseconds('advance', time)),
-    fail: ([name = '']) => this.#endTask(name, 1),
+    fail: ([name = '', exitCode = '1']) => this.#endTask(name, Number(exitCode)),
     finish: ([name = '']) => this.#endTask(name, 0),
     stop: ([name = '']) => this.#cluster.host(this.#task(name).nodeId).executor.stopFromOutside(this.#task(name).id),
     lose: ([name = '']) => this.#cluster.loseNode(name),

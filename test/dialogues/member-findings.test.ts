@@ -112,3 +112,54 @@ it('gives a stack that is deployed right after its removal no revision of the re
   await run('stack rm shop', 'declare web web:3', DEPLOY, 'advance 1m');
   expect(world().store.view((tx) => revisionsOf(tx, 'shop').map(({ number }) => number))).toEqual([1]);
 });
+
+describe('the way back', () => {
+  it('is not the failed version while the stack rolls back from it', async () => {
+    await run(...members('db:1'), DEPLOY, 'advance 1m', ...members('bad'), 'deploy --detach', 'advance 3m');
+    await run('image db:1 start=10m', 'stack rollback shop --yes --detach', 'advance 3m');
+    expect(await findings()).toContain('wait for the rollback');
+    expect((await commands(/rollback/)).flat()).toEqual([]);
+  });
+
+  it('is not the version that a paused rollback of the service has left', async () => {
+    await run('service create --name web --image web:2', 'advance 1m', 'image web:2 ends=1s exit=3', 'image web:3');
+    await run('service update web --image web:3', 'advance 1m', 'service rollback web', 'advance 4s');
+    expect(await commands(/rollback|force/)).toEqual([['service update --force web']]);
+  });
+
+  it('is not a version that has crashed, in a service without a stack', async () => {
+    await run('image crash ends=1s exit=3', 'image crash2 ends=1s exit=4');
+    await run('service create --name web --image crash', 'advance 20s');
+    await run('service update web --image crash2', 'advance 15s');
+    expect(await commands(/rollback/)).toEqual([[]]);
+  });
+
+  it('is not a revision whose version has crashed in a later one', async () => {
+    await run('declare web web:1', DEPLOY, 'advance 1m', 'declare other web:2', DEPLOY, 'advance 1s');
+    await run('image web:1 ends=1s exit=3', 'fail shop_web.1', 'advance 1m', 'image crash ends=1s exit=4');
+    await run('declare web crash', 'deploy --detach', 'advance 2m');
+    expect(await commands(/rollback/)).toEqual([[]]);
+  });
+});
+
+describe('the mark of a revision', () => {
+  const marks = () =>
+    world()
+      .store.view((tx) => revisionsOf(tx, 'shop'))
+      .map(({ state, hasRun }) => (hasRun && state === 'new' ? 'ran' : state));
+
+  it('does not count the crashes under an earlier revision', async () => {
+    await run('declare web web:1', 'declare api api:1', DEPLOY, 'advance 50s', 'fail shop_web.1', 'advance 10s');
+    await run('declare api api:2', DEPLOY, 'advance 40s');
+    expect(marks()).toEqual(['failed', 'ran']);
+    await run('fail shop_web.1', 'advance 20s');
+    expect(marks()).toEqual(['failed', 'failed']);
+  });
+
+  it('does not count a power cut, but a program that keeps exiting with the same code', async () => {
+    await run('declare web web:1', DEPLOY, 'advance 50s', 'fail shop_web.1 255', 'advance 10s');
+    expect(marks()).toEqual(['good']);
+    await run('fail shop_web.1 255', 'advance 10s');
+    expect(marks()).toEqual(['failed']);
+  });
+});

@@ -30,7 +30,7 @@ import {
   wayBackCommand,
   failedTaskOf,
 } from '../../stacks/model/index.js';
-import { wasRequested } from './way-back.js';
+import { restoresFailedVersion, wasRequested } from './way-back.js';
 
 const { FAILED, HELD_BACK } = DeployedService_State;
 
@@ -40,6 +40,7 @@ const NAMES_MAX = 4;
 /** The store, and the findings that the rules for single services and stacks have already made. */
 interface FindingsContext {
   readonly tx: ReadTransaction;
+  readonly nowMs: number;
   /** The existing findings, by their id. */
   readonly findings: ReadonlyMap<string, Finding>;
   /** The services that lack tasks, by service id. `downSinceMs` is set if the service is down. */
@@ -63,8 +64,9 @@ export function deploymentFindings(
   tx: ReadTransaction,
   found: readonly Finding[],
   shortages: FindingsContext['shortages'],
+  nowMs: number,
 ): readonly Finding[] {
-  const context = { tx, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
+  const context = { tx, nowMs, shortages, findings: new Map(found.map((finding) => [finding.id, finding])) };
   return [...Map.groupBy(allDeployments(tx).filter(isSingleRequest), ({ stack }) => stack).values()].flatMap((all) => {
     const failed = all.findLast((one) => wasRequested(one) && one.state === Deployment_State.FAILED);
     const newest = all.at(-1);
@@ -151,7 +153,7 @@ interface FailureDetails {
 function describeFailure(
   deployment: Deployment,
   details: FailureDetails,
-  { tx, shortages }: FindingsContext,
+  { tx, shortages, nowMs }: FindingsContext,
 ): Omit<Finding, 'severity'> {
   const { stack } = deployment;
   const { first, others, held, stuck } = details;
@@ -166,7 +168,8 @@ function describeFailure(
   const also = others.map((other) => other.entry.name);
   const waiting = held.map(({ subject }) => subject);
   const error = own?.why ?? ((task && taskReason(task)) || entry.maskedReason || 'its tasks do not run');
-  const correction = remedy('see', inspect, 'then correct it and deploy again', rollbackAdvice(tx, deployment));
+  const back = rollbackAdvice(tx, deployment, [first, ...others], nowMs);
+  const correction = remedy('see', inspect, 'then correct it and deploy again', back);
   // Other services may have failed for a reason that a rollback does remove.
   const ofPath = lostPathRemedy(service, error);
   const fix = ofPath === undefined ? correction : remedy(ofPath, also.length > 0 && correction);
@@ -233,9 +236,10 @@ function whoDeployed(deployment: Deployment): string {
   return `${who} deployed ${commit ? `commit ${commit}` : 'it'}`;
 }
 
-function rollbackAdvice(tx: ReadTransaction, deployment: Deployment): Remedy | false {
-  const isKept = revisionsOf(tx, deployment.stack).some(({ number }) => number === deployment.wayBack);
-  return isKept && remedy('or go back:', wayBackCommand(deployment));
+function rollbackAdvice(tx: ReadTransaction, deployment: Deployment, causes: readonly Cause[], nowMs: number): Remedy | false {
+  const target = revisionsOf(tx, deployment.stack).find(({ number }) => number === deployment.wayBack);
+  if (target === undefined || causes.some(({ service }) => restoresFailedVersion(tx, target, service, nowMs))) return false;
+  return remedy('or go back:', wayBackCommand(deployment));
 }
 
 function wantsAlert(service: Service | undefined): boolean {

@@ -113,7 +113,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
       payloadFindings,
     ].map(viewing),
     viewing(traefikFindings),
-    ({ found }: Scan) => store.view((tx) => deploymentFindings(tx, found, services.shortages)),
+    ({ found, nowMs }: Scan) => store.view((tx) => deploymentFindings(tx, found, services.shortages, nowMs)),
   ].map((find) => ({ reads: 'store', find }));
 }
 

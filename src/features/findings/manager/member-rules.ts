@@ -65,15 +65,19 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
 /**
  * How to undo the update of a service, and the unfinished ones of the other members of its group. Without a revision of
  * their stack, each needs a command. Those that wait come first, or they would go on as soon as the others are healthy.
+ * Returns undefined if the service has no version to go back to.
  */
-export function rollbackRemedy(tx: ReadTransaction, service: Service, nowMs: number, sentence: string): Remedy {
+export function rollbackRemedy(tx: ReadTransaction, service: Service, nowMs: number, sentence: string): Remedy | undefined {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const isUnfinished = ({ updateStatus }: Service): boolean =>
     updateStatus?.state === PAUSED || updateStatus?.state === UPDATING;
   const group = [service, ...fellowMembers(service, tx.find('service', by.all())).filter(isUnfinished)];
-  const ofStack = wayBackOf(tx, service);
-  if (commandLine(ofStack) !== commandLine(ownWayBack(service))) return remedy(sentence, ofStack);
+  const back = wayBackOf(tx, service, nowMs);
+  if (back === undefined) return undefined;
+  const own = ownWayBack(tx, service, nowMs);
+  if (own === undefined || commandLine(back) !== commandLine(own)) return remedy(sentence, back);
   const waits = (one: Service): number => Number(memberInTheWay(one, objectsIn(tx), nowMs) !== undefined);
   const ordered = group.sort((a, b) => waits(b) - waits(a) || compareTexts(nameOf(a), nameOf(b)));
-  return remedy(...ordered.map((one, at) => remedy(at === 0 ? sentence : 'then', ownWayBack(one))));
+  const commands = ordered.map((one) => ownWayBack(tx, one, nowMs)).filter((command) => command !== undefined);
+  return remedy(...commands.map((command, at) => remedy(at === 0 ? sentence : 'then', command)));
 }

@@ -20,7 +20,7 @@ import {
   type Finding,
   type Task,
 } from '../../../api/index.js';
-import { argv, commandLine, remedy, type Remedy } from '../../../base/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
 import { isPerNode } from '../../../manager/orchestrator/index.js';
 import {
   hasMajority,
@@ -50,7 +50,7 @@ import { automaticChange } from '../../automation/model/index.js';
 import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
-import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
+import { isChangedByStackRollback } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
 import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
 import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
@@ -258,12 +258,9 @@ function pausedUpdate(facts: ServiceFacts): Problem | undefined {
   if ((state !== PAUSED && state !== ROLLBACK_PAUSED) || updateWait(facts.service) !== undefined) return undefined;
   const name = nameOf(facts.service);
   const kind = state === PAUSED ? 'update' : 'rollback';
-  const back = wayBackOf(facts.tx, facts.service);
-  // The service's own rollback would only lead to the version that it has just left.
   const other =
-    state === PAUSED || commandLine(back) !== commandLine(ownWayBack(facts.service))
-      ? rollbackRemedy(facts.tx, facts.service, facts.nowMs, 'or go back:')
-      : remedy('or try again:', argv`swarmctl service update --force ${name}`);
+    rollbackRemedy(facts.tx, facts.service, facts.nowMs, 'or go back:') ??
+    remedy('or try again:', argv`swarmctl service update --force ${name}`);
   const failure = updateFailure(facts);
   const ofPath = lostPathRemedy(facts.service, failure.why);
   const fix = ofPath === undefined ? remedy('correct the service and update it again', other) : remedy(ofPath);
@@ -387,13 +384,17 @@ function withUpdate(cause: Cause, { tx, service, nowMs }: ServiceFacts): Cause {
   if (updateWait(service) !== undefined) return cause;
   const reason = automaticChange(service)?.reason;
   const mayRollbackHelp = lostPathRemedy(service, cause.why) === undefined;
+  const back =
+    state === UPDATING && isChangedByStackRollback(service)
+      ? 'or wait for the rollback to end'
+      : rollbackRemedy(tx, service, nowMs, 'or go back:');
   return {
     ...cause,
     why: joinReasons(
       cause.why,
       `its update ${reason ? `(${reason}) ` : ''}is ${state === PAUSED ? 'paused' : 'in progress'}`,
     ),
-    ...remedy(cause, mayRollbackHelp && rollbackRemedy(tx, service, nowMs, 'or go back:')),
+    ...remedy(cause, mayRollbackHelp && back),
   };
 }
 

@@ -32,6 +32,9 @@ const { steadyMs, earlyMs, earlyAgainMs } = THRESHOLDS.revision;
 /** A service has recovered when the next task has run this many times as long as the failed one. */
 const RECOVERY_FACTOR = 2;
 
+/** The exit code that Docker Engine gives the containers that were running when their machine lost its power. */
+const POWER_CUT_EXIT_CODE = 255;
+
 /** The start of the service's last update, if that has failed. It distinguishes one failure from the next. */
 export function failedUpdateMs(service: Service): number | undefined {
   const hasFailed = service.updateStatus?.state === UpdateStatus_UpdateState.PAUSED || hasRolledItselfBack(service);
@@ -61,30 +64,40 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
 /**
  * If the history shows that this spec of the service crashes: how long its tasks must run to prove otherwise.
  * @param service may come from a revision.
+ * @param sinceMs only the replicas that have crashed since then count.
  */
-export function recoveryMs(tx: ReadTransaction, service: Service, nowMs: number): number | undefined {
+export function recoveryMs(tx: ReadTransaction, service: Service, nowMs: number, sinceMs = 0): number | undefined {
   const tasks = tx.find('task', by.service(service.id));
   if (isJob(service) || !tasks.some((task) => taskState(task) === TaskState.FAILED)) return undefined;
-  const digest = taskDigest(service.spec?.task);
   const slots = replicasOf(service, tasks).map((replica) => replica.tasks);
   // A global service keeps the history of nodes that it has left.
   const counted = service.spec?.mode.case === 'global' ? slots.filter((slot) => slot.some(isRunnable)) : slots;
-  const times = counted.flatMap((slot) => slotRecoveryMs(service, slot, digest, nowMs) ?? []);
+  const times = counted.flatMap((slot) => slotRecoveryMs(service, slot, nowMs, sinceMs) ?? []);
   const allowed = service.spec?.update?.maxFailureRatio ?? 0;
   return Math.fround(times.length / counted.length) > allowed ? times.reduce((a, b) => Math.max(a, b), 0) : undefined;
 }
 
-function slotRecoveryMs(service: Service, slot: readonly Task[], digest: string, nowMs: number): number | undefined {
+function slotRecoveryMs(service: Service, slot: readonly Task[], nowMs: number, sinceMs: number): number | undefined {
+  const digest = taskDigest(service.spec?.task);
   const tasks = slot.toSorted((a, b) => createdMs(a) - createdMs(b));
   const hasSpec = (task: Task): boolean => taskDigest(task.spec) === digest;
-  const failures = tasks.filter((task, index) => hasFailedByItself(task, tasks[index + 1]) && hasSpec(task));
+  const failures = withoutPowerCut(
+    tasks.filter((task, index) => hasFailedByItself(task, tasks[index + 1]) && hasSpec(task)),
+  );
   const failed = failures.at(-1);
   const isRepeated = failures.filter((task) => lifeMs(task, nowMs) < earlyAgainMs).length > 1;
-  if (failed === undefined || lifeMs(failed, nowMs) >= (isRepeated ? earlyAgainMs : earlyMs)) return undefined;
+  if (failed === undefined || endedMs(failed) < sinceMs) return undefined;
+  if (lifeMs(failed, nowMs) >= (isRepeated ? earlyAgainMs : earlyMs)) return undefined;
   const at = tasks.indexOf(failed);
   const neededMs = Math.max(steadyMs, RECOVERY_FACTOR * lifeMs(failed, nowMs));
   const isProof = (task: Task): boolean => staysComplete(service, task) || lifeMs(task, nowMs) >= neededMs;
   return tasks.slice(at + 1).some((task) => hasSpec(task) && isProof(task)) ? undefined : neededMs;
+}
+
+/** Leaves out a failure that looks like a power cut. Programs use that exit code too, so several such failures count. */
+function withoutPowerCut(failures: readonly Task[]): readonly Task[] {
+  const others = failures.filter(({ status }) => status?.runtimeStatus.value?.exitCode !== POWER_CUT_EXIT_CODE);
+  return failures.length - others.length > 1 ? failures : others;
 }
 
 /** A task that fails after it was replaced had been told to stop, or had lost its node. */

@@ -1,4 +1,5 @@
 import {
+  createdMs,
   Deployment_Origin,
   hasRolledItselfBack,
   isPaused,
@@ -136,7 +137,7 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
  */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
-  if (services.some((service) => isBroken(view, service)) || shareAPort(services)) return 'failed';
+  if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
   // A good revision stays good here: nothing has crashed, so missing tasks have only lost their node, which is not the
@@ -147,6 +148,8 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (urlFailure === 'never-worked') return 'ran';
   const awaitsUrls = isSingleRequest(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
   if (awaitsUrls) return 'ran';
+  // A service that has crashed under an earlier revision has yet to prove that it has recovered.
+  if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
   return isGood ? 'good' : 'ran';
 }
@@ -158,6 +161,17 @@ function isRollback(origin: Deployment_Origin): boolean {
 /** Whether the service's update is paused, or its spec was last seen crashing. */
 function isBroken({ latest }: StackView, service: Service): boolean {
   return isPaused(service) || isCrashing(latest, service);
+}
+
+/**
+ * Whether the service makes the current revision fail. Its crashes under earlier revisions do not count, because this
+ * one may have removed their cause, such as a wrong setting of another service.
+ */
+function failsRevision(view: StackView, service: Service): boolean {
+  const { tx, current, nowMs } = view;
+  if (!isBroken(view, service)) return false;
+  if (isPaused(service) || current === undefined || current.state === 'failed') return true;
+  return recoveryMs(tx, service, nowMs, createdMs(current.resource)) !== undefined;
 }
 
 /**
