@@ -1,4 +1,4 @@
-import { warningNotice, type Notice } from '../../api/index.js';
+import { noticeLine, warningNotice, type Notice } from '../../api/index.js';
 import { oneLine } from '../../base/index.js';
 import type { ComposeEvent } from '../../features/compose/client/deps.js';
 import { noteLines } from '../../features/compose/model/remarks.js';
@@ -36,11 +36,11 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): Told |
     case 'inactive-service':
       return `${event.service} is not deployed, so it is read from the project in ${event.directory}`;
     case 'data-origins':
-      return ['the data come from:', ...event.origins.map(oneLine)].join('\n  ');
+      return ['the data come from:', ...event.origins.map(noticeLine).map(oneLine)].join('\n  ');
     case 'takeover-planned': {
       const { project, differences } = event;
       const ending = differences.length > 0 ? 'with these differences:' : 'with the same images and settings';
-      return [`the stack takes over ${project}, ${ending}`, ...differences].map(oneLine).join('\n  ');
+      return [`the stack takes over ${project}, ${ending}`, ...differences.map(noticeLine)].map(oneLine).join('\n  ');
     }
     case 'left-behind':
       return [...event.notices, ...event.losses.map(({ text }) => warningNotice(oneLine(text)))];

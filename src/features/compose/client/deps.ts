@@ -56,9 +56,9 @@ export type ComposeEvent =
   | { readonly kind: 'translated'; readonly notes: readonly Note[] }
   | { readonly kind: 'refused' | 'compose-running' | 'send-failed'; readonly reason: string }
   | { readonly kind: 'inactive-service'; readonly service: string; readonly directory: string }
-  | { readonly kind: 'data-origins'; readonly origins: readonly string[] }
+  | { readonly kind: 'data-origins'; readonly origins: readonly Notice[] }
   /** A takeover was planned. `project` describes the Compose project, with its name, folder and node. */
-  | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly string[] }
+  | { readonly kind: 'takeover-planned'; readonly project: string; readonly differences: readonly Notice[] }
   /** What the stack does not get from the containers that it takes over. */
   | { readonly kind: 'left-behind'; readonly notices: readonly Notice[]; readonly losses: readonly DataLoss[] }
   | { readonly kind: 'takeover-ready'; readonly project: string }

@@ -3,8 +3,11 @@ import {
   containerOfSpec,
   create,
   isSwarmImage,
+  plainNotice,
   TakeoverRequestSchema,
+  warningNotice,
   type ContainerDifference,
+  type Notice,
   type StackItem,
   type StackPlan,
   type TakeoverRequest,
@@ -68,12 +71,12 @@ export async function compareWithCompose(
   matches: readonly MatchedContainer[],
   items: readonly StackItem[],
   remarks: Remarks,
-): Promise<readonly string[]> {
+): Promise<readonly Notice[]> {
   const nodeId = projectNodeIdOf(deployTarget);
   const hostname = deployTarget.hostnames.get(nodeId) ?? nodeId;
   const request = comparisonRequest(project, { nodeId, matches }, items);
-  const linesOf = (reported: readonly ContainerDifference[]): readonly string[] => [
-    ...takeoverDifferences(project, matches, reported),
+  const linesOf = (reported: readonly ContainerDifference[]): readonly Notice[] => [
+    ...takeoverDifferences(project, matches, reported).map(plainNotice),
     ...checkTroubledContainers(project, { hostname, matches, reported }, remarks),
   ];
   try {
@@ -83,7 +86,7 @@ export async function compareWithCompose(
     const isOlderLeader = isSwarmError(error, Code.UNIMPLEMENTED);
     if (!isOlderLeader && !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
     const reason = isOlderLeader ? 'upgrade the managers' : errorText(error);
-    const warning = `warning: only images, variables, ports and replicas were compared: ${reason}`;
+    const warning = warningNotice(`only images, variables, ports and replicas were compared: ${reason}`);
     return [...linesOf([]), warning];
   }
 }

@@ -1,3 +1,4 @@
+import { plainNotice, warningNotice, type Notice } from '../../../api/index.js';
 import { isPerSlot, slotsAt, volumeInSlot, volumeStorage } from '../../data/model/index.js';
 import { partTarget } from '../../data/model/sent-files.js';
 import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
@@ -24,7 +25,7 @@ const EMPTY = 'nowhere, so it starts empty';
  * Says where the data of a first deployment come from. It returns one line for each local volume and each writable bind
  * mount, such as `db: the volume shop_db on node1`.
  */
-export function dataOrigins(project: Project, facts: Facts): readonly string[] {
+export function dataOrigins(project: Project, facts: Facts): readonly Notice[] {
   const { deployTarget, holders, created } = facts;
   const lines = namedServicesOf(project).flatMap((namedService) => {
     const node =
@@ -45,7 +46,8 @@ export function dataOrigins(project: Project, facts: Facts): readonly string[] {
     ];
   });
   const doubts = lines.length === 0 ? [] : unansweredOf(holders.nodes);
-  return [...new Set(lines.sort()), ...doubts.map((text) => `warning: ${text}, and may have data too`)];
+  const origins = [...new Set(lines.sort())].map(plainNotice);
+  return [...origins, ...doubts.map((text) => warningNotice(`${text}, and may have data too`))];
 }
 
 /** One line for each replica, unless all start empty. */

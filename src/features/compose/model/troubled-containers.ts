@@ -1,4 +1,4 @@
-import { ContainerTrouble, type ContainerDifference } from '../../../api/index.js';
+import { ContainerTrouble, warningNotice, type ContainerDifference, type Notice } from '../../../api/index.js';
 import { diagnosisCommand, TROUBLE_PHRASES } from '../../adoption/model/container-trouble.js';
 import type { MatchedContainer } from './adoption.js';
 import { replicasOf, type Project, type ProjectService } from './project.js';
@@ -22,8 +22,8 @@ export function checkTroubledContainers(
   project: Project,
   { hostname, matches, reported }: ComparedProject,
   remarks: Remarks,
-): readonly string[] {
-  const warnings: string[] = [];
+): readonly Notice[] {
+  const warnings: Notice[] = [];
   for (const matched of matches) {
     const { container, details, namedService } = matched;
     const { trouble } = details;
@@ -34,7 +34,7 @@ export function checkTroubledContainers(
     const state = `${container.name} ${TROUBLE_PHRASES[trouble]}`;
     const diagnosis = `see why with ${diagnosisCommand(container.name, isUnhealthy)} on ${hostname}`;
     if (isChangedByFiles({ ...namedService, service }, matched, reported)) {
-      warnings.push(`warning: ${state}, and the takeover fails unless these differences fix that: ${diagnosis}`);
+      warnings.push(warningNotice(`${state}, and the takeover fails unless these differences fix that: ${diagnosis}`));
       continue;
     }
     const wayAround = isUnhealthy
