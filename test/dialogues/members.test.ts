@@ -68,6 +68,7 @@ describe.each([
     await run('lose w3', 'advance 3m');
     const unknown = await findings();
     expect(unknown).toMatch(/warning service-.*is the primary, first make another.*data restore --stack shop/);
+    expect(unknown).toContain('(--yes needs --allow-empty for that)');
     expect(unknown).not.toContain('refill');
 
     await run('return w3', 'advance 1m', 'image patroni:4 start=5s', ...declare('patroni:4'), DEPLOY);

@@ -83,6 +83,16 @@ it('does not count on members of another program to refill a lost one', async ()
   expect(swarm.found('ha_db1')).toEqual(filesOf('a1'));
 });
 
+it('says that a removed node must join again before an undo', async () => {
+  const swarm = await withGroups();
+  const { home } = swarm;
+  await swarm.lose(home);
+  const added = await addWorker(swarm);
+  await swarm.succeed(`node update ${added.name} --label-add db=1`);
+  await swarm.succeed(`node rm --force ${home.name}`);
+  expect((await swarm.succeed('data restore --stack ha --yes')).err).toContain(`when ${home.name} has joined again`);
+});
+
 it('sets a running group back only as a whole, and only with files', async () => {
   const swarm = await withGroups();
   const all = `data restore ${DATABASES.join(' ')}`;

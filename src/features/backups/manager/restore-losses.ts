@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { contentOfCause, departure, lossesOfDirectories, lossOf, withLastUse } from '../../data/model/index.js';
+import { contentOfCause, departure, lossesOfDirectories, lossOf, whenNodeReturns, withLastUse } from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
 /** When the snapshot that the volume gets was taken. Undefined if it gets none. */
@@ -95,7 +95,7 @@ function lossOfCurrent(
   // One command for all volumes, because each undo of a volume would undo the last one for its companions.
   const names = all.filter(keepsEarlierFiles).map((one) => placeOf(one).volume);
   const advice = {
-    text: copy.isSeen ? 'to return to it afterwards' : `to return to it when ${copy.hostname} is back`,
+    text: copy.isSeen ? 'to return to it afterwards' : `to return to it ${whenNodeReturns(tx, copy)}`,
     command: commandLine(argv`swarmctl data restore ${names} --undo`),
   };
   if (!isInPlace) return lossOf(told, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', advice);

@@ -33,6 +33,7 @@ import {
   isAt,
   lossesOfDirectories,
   lossOf,
+  whenNodeReturns,
   recordAfterScaling,
   tasksOfVolume,
   wasRemoved,
@@ -189,10 +190,9 @@ function lossesOf(
   const isKnown = (volume: string): boolean => dataRecord(tx, volume)?.isNew === false;
   const own = left.flatMap((copy) => {
     const { hostname, isSeen } = copy;
-    const back = tx.get('node', copy.nodeId) === undefined ? 'has joined again' : 'is back';
     return (
       lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', {
-        text: isSeen ? 'to return to it' : `to return to it when ${hostname} ${back}`,
+        text: isSeen ? 'to return to it' : `to return to it ${whenNodeReturns(tx, copy)}`,
         command: commandLine(argv`swarmctl data assign ${volumes} --node ${hostname}`),
       }) ?? []
     );

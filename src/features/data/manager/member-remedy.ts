@@ -65,9 +65,7 @@ export function replacementRemedy(
       tx,
       lost.filter(({ nodeId }) => isNodeLost(tx, nodeId)),
     ),
-    ...stacks.map((stack) =>
-      remedy(`to ${outcomeOf(tx, lostInStack(tx, stack), backupOf)}:`, argv`swarmctl data restore --stack ${stack}`),
-    ),
+    ...stacks.map((stack) => stackRemedy(tx, stack, backupOf)),
     ...withoutStack(tx, others, backupOf),
     rejoinedRemedy(tx, volumes),
   );
@@ -125,13 +123,25 @@ function wasManager(tx: ReadTransaction, nodeId: string): boolean {
   return (node === undefined || isDown(node)) && managers.length >= 2 && managers.length % 2 === 0;
 }
 
-/** What a restore does with lost volumes, such as `let the other members refill shop_db3`. */
-function outcomeOf(tx: ReadTransaction, volumes: readonly string[], backupOf: LastBackupLookup): string {
+/** The command lacks `--allow-empty`, which would also let pass the volumes that are lost by the time it is run. */
+function stackRemedy(tx: ReadTransaction, stack: string, backupOf: LastBackupLookup): Remedy {
+  const volumes = lostInStack(tx, stack);
+  const hint = byOutcome(tx, volumes, backupOf).empty === undefined ? '' : ' (--yes needs --allow-empty for that)';
+  return remedy(`to ${outcomeOf(tx, volumes, backupOf)}${hint}:`, argv`swarmctl data restore --stack ${stack}`);
+}
+
+/** Groups lost volumes by what a restore does with them. */
+function byOutcome(tx: ReadTransaction, volumes: readonly string[], backupOf: LastBackupLookup) {
   const lost = lostVolumes(tx);
-  const { refilled, restored, empty } = Object.groupBy(volumes, (volume) => {
+  return Object.groupBy(volumes, (volume) => {
     if (isRefilledByGroup(tx, volume, lost)) return 'refilled';
     return hasBackup(tx, volume, backupOf) ? 'restored' : 'empty';
   });
+}
+
+/** What a restore does with lost volumes, such as `let the other members refill shop_db3`. */
+function outcomeOf(tx: ReadTransaction, volumes: readonly string[], backupOf: LastBackupLookup): string {
+  const { refilled, restored, empty } = byOutcome(tx, volumes, backupOf);
   const parts = [
     refilled && `let the other members refill ${listOf(refilled)}`,
     restored && `restore ${listOf(restored)} from the last backup`,

@@ -12,6 +12,7 @@ import {
   type DataLoss,
   type Departure,
 } from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 
 const CONTENTS: Readonly<Record<CopyCause, string>> = {
@@ -75,4 +76,10 @@ export function replacementLoss(copy: DataCopy, isKept: boolean): DataLoss | und
   if (copy.directory !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
   if (isKept) return lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside');
   return lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted');
+}
+
+/** What must happen before a copy that is out of reach can be used, such as `when node1 is back`. */
+export function whenNodeReturns(tx: ReadTransaction, { nodeId, hostname }: DataCopy): string {
+  const isRemoved = tx.get('node', nodeId) === undefined;
+  return `when ${hostname} ${isRemoved ? 'has joined again' : 'is back'}`;
 }
