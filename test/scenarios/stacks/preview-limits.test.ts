@@ -324,3 +324,15 @@ it('says how to free a name for which somebody has stored variables', async () =
   expect(await run('stack env rm shop-pr-1 A')).toMatchObject({ code: 0 });
   await deploy('shop-pr-1', { web: {} });
 });
+
+it('lists a broken preview as a warning, after the problems of production', async () => {
+  const { cluster, deploy, findings, service } = await begin();
+  await deploy('shop-pr-1', { web: { image: 'starved' } });
+  await cluster.step(70_000);
+  await service('create --name idle --image a --mode global --constraint node.labels.no==1');
+  await cluster.step(70_000);
+  expect((await findings()).map(({ severity, subject }) => `${severity} ${subject}`)).toEqual([
+    'warning idle',
+    'warning shop-pr-1_web',
+  ]);
+});

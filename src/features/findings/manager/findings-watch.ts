@@ -30,7 +30,7 @@ import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rule
 import { isDismissed } from './dismissals.js';
 import { logFindings } from '../../logs/manager/findings.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
-import { identified, listed, superseded } from './listing.js';
+import { identified, listed, superseded, withPreviewsLast } from './listing.js';
 import { memberFindings } from './member-rules.js';
 import { ServiceFindings } from './service-findings.js';
 
@@ -184,7 +184,7 @@ export class FindingsWatch implements Component {
     if ([...this.#results.values()].some(({ failure }) => failure !== undefined))
       found.push(failedCheck(clock.nowMs()));
     const open = store.view((tx) => found.filter((finding) => !isDismissed(tx, finding)));
-    this.#latest = listed(open, this.#latest ?? []);
+    this.#latest = store.view((tx) => withPreviewsLast(tx, listed(open, this.#latest ?? [])));
     return this.#latest;
   }
 

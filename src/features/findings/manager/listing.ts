@@ -1,5 +1,7 @@
-import { worseFirst, type Finding } from '../../../api/index.js';
+import { stackOf, worseFirst, type Finding } from '../../../api/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
+import { isPreview } from '../../previews/model/records.js';
 
 /** Codes that are a later stage of another problem, and so keep its id. */
 const STAGE_OF: Readonly<Record<string, string>> = {
@@ -45,6 +47,15 @@ export function listed(found: readonly Finding[], before: readonly Finding[]): r
     follows.reduce((ms, id) => Math.max(ms, starts.get(id) ?? ms), sinceMs);
   const depthOf = ({ follows = [] }: Finding): number => follows.length;
   return all.sort((a, b) => worseFirst(a, b) || placeOf(a) - placeOf(b) || depthOf(a) - depthOf(b));
+}
+
+/** Previews are expected to break. So their findings are never critical, and follow the others of their severity. */
+export function withPreviewsLast(tx: ReadTransaction, list: readonly Finding[]): readonly Finding[] {
+  const { ofPreviews = [], others = [] } = Object.groupBy(list, ({ stack, serviceId = '' }) =>
+    isPreview(tx, stack ?? stackOf(tx.get('service', serviceId)?.spec)) ? 'ofPreviews' : 'others',
+  );
+  const lowered = ofPreviews.map((one): Finding => (one.severity === 'critical' ? { ...one, severity: 'warning' } : one));
+  return listedWith(others, lowered);
 }
 
 /** Adds findings to a manager's list. The list keeps its order, because only the manager knows the causes of each. */
