@@ -11,7 +11,14 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { contentOfCause, departure, lossesOfDirectories, lossOf, whenNodeReturns, withLastUse } from '../../data/model/index.js';
+import {
+  contentOfCause,
+  departure,
+  lossesOfDirectories,
+  lossOf,
+  whenNodeReturns,
+  withLastUse,
+} from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
 /** When the snapshot that the volume gets was taken. Undefined if it gets none. */

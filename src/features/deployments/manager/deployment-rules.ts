@@ -236,9 +236,15 @@ function whoDeployed(deployment: Deployment): string {
   return `${who} deployed ${commit ? `commit ${commit}` : 'it'}`;
 }
 
-function rollbackAdvice(tx: ReadTransaction, deployment: Deployment, causes: readonly Cause[], nowMs: number): Remedy | false {
+function rollbackAdvice(
+  tx: ReadTransaction,
+  deployment: Deployment,
+  causes: readonly Cause[],
+  nowMs: number,
+): Remedy | false {
   const target = revisionsOf(tx, deployment.stack).find(({ number }) => number === deployment.wayBack);
-  if (target === undefined || causes.some(({ service }) => restoresFailedVersion(tx, target, service, nowMs))) return false;
+  if (target === undefined || causes.some(({ service }) => restoresFailedVersion(tx, target, service, nowMs)))
+    return false;
   return remedy('or go back:', wayBackCommand(deployment));
 }
 

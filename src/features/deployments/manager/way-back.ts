@@ -35,7 +35,9 @@ export function wayBackOf(tx: ReadTransaction, service: Service, nowMs: number):
   if (earlier === undefined || sameProgram(earlier.spec?.task, service.spec?.task)) return serviceRollback;
   if (restoresFailedVersion(tx, target, service, nowMs)) return serviceRollback;
   const isServiceRollbackEnough =
-    serviceRollback !== undefined && !wasRequested(deployment) && sameProgram(earlier.spec?.task, service.previousSpec?.task);
+    serviceRollback !== undefined &&
+    !wasRequested(deployment) &&
+    sameProgram(earlier.spec?.task, service.previousSpec?.task);
   return isServiceRollbackEnough ? serviceRollback : (wayBackCommand(deployment) ?? serviceRollback);
 }
 

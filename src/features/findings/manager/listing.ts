@@ -54,7 +54,9 @@ export function withPreviewsLast(tx: ReadTransaction, list: readonly Finding[]):
   const { ofPreviews = [], others = [] } = Object.groupBy(list, ({ stack, serviceId = '' }) =>
     isPreview(tx, stack ?? stackOf(tx.get('service', serviceId)?.spec)) ? 'ofPreviews' : 'others',
   );
-  const lowered = ofPreviews.map((one): Finding => (one.severity === 'critical' ? { ...one, severity: 'warning' } : one));
+  const lowered = ofPreviews.map(
+    (one): Finding => (one.severity === 'critical' ? { ...one, severity: 'warning' } : one),
+  );
   return listedWith(others, lowered);
 }
 

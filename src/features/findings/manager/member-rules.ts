@@ -67,7 +67,12 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
  * their stack, each needs a command. Those that wait come first, or they would go on as soon as the others are healthy.
  * Returns undefined if the service has no version to go back to.
  */
-export function rollbackRemedy(tx: ReadTransaction, service: Service, nowMs: number, sentence: string): Remedy | undefined {
+export function rollbackRemedy(
+  tx: ReadTransaction,
+  service: Service,
+  nowMs: number,
+  sentence: string,
+): Remedy | undefined {
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const isUnfinished = ({ updateStatus }: Service): boolean =>
     updateStatus?.state === PAUSED || updateStatus?.state === UPDATING;
