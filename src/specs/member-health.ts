@@ -19,8 +19,9 @@ import { replicasWithoutNode } from './awaited-nodes.js';
 import { pinOf } from './data-pin.js';
 import { groupKeyOf } from './groups.js';
 import { hasMajorityWithout, isRunning } from './member-rule.js';
+import { sameVersion } from './member-versions.js';
 import { fellowMembers, isScaledToZero, memberCount, memberOf } from './members.js';
-import { replicasOf, THRESHOLDS, type Replica } from './replicas.js';
+import { hasEndedItself, replicasOf, THRESHOLDS, uptimeMs, type Replica } from './replicas.js';
 import { isHalted } from './stops.js';
 import { sameProgram } from './task-dirty.js';
 import { isOverdue } from './waits.js';
@@ -59,7 +60,7 @@ export type Member = {
 export type AwaitedMember = Member & {
   /** Whether it has the version that the update brings, or has failed in it. The remedy is then a rollback. */
   readonly hasNewVersion: boolean;
-  /** Whether its update to that version was rolled back or paused. It may be healthy all the same. */
+  /** Whether its update to that version was rolled back or paused, or it keeps crashing. It may be healthy all the same. */
   readonly hasFailed: boolean;
 };
 
@@ -93,6 +94,8 @@ export function memberWords(member: Member | AwaitedMember): string {
   if (hasFailedUpdate(member)) return `member ${member.name}, on which the new version has failed`;
   if (isScaledToZero(member.service)) return `member ${member.name}, which is scaled to 0`;
   if (member.kind === 'without node') return `member ${member.name} on ${member.awaited}`;
+  if (member.kind === 'healthy' && crashesBefore(member.task, member.replica) > 0)
+    return `member ${member.name}, which has to stay healthy after a crash`;
   return `member ${member.name}, ${STATE_WORDS[member.kind]}`;
 }
 
@@ -126,6 +129,26 @@ export function isFailing(replica: Replica | undefined, nowMs: number): boolean 
   return (
     isOverdue(task) || replica.ends.filter((old) => isRecent(old) && sameProgram(task.spec, old.spec)).length >= ends
   );
+}
+
+/** How often the replica has ended by itself since it got the version of this task. */
+export function crashesBefore(task: Task, replica: Replica | undefined): number {
+  const started = replica?.tasks.filter(hasStarted) ?? [];
+  const otherVersionAt = started.findIndex(({ spec }) => !sameVersion(task.spec, spec));
+  return (otherVersionAt < 0 ? started : started.slice(0, otherVersionAt)).filter(hasEndedItself).length;
+}
+
+/**
+ * Whether the task follows a crash in its version, and has not run for long enough by `untilMs` to outweigh that. A
+ * version that crashes again and again is healthy between two crashes.
+ */
+export function isOnProbation(task: Task, replica: Replica | undefined, untilMs: number): boolean {
+  return uptimeMs(task, untilMs) < THRESHOLDS.member.afterCrashMs && crashesBefore(task, replica) > 0;
+}
+
+/** A task that only stood by, or whose image was missing, has tried nothing. */
+export function hasStarted(task: Task): boolean {
+  return task.standby === undefined && taskState(task) >= TaskState.STARTING && task.nodeId !== '';
 }
 
 function hasFailedUpdate(member: Member | AwaitedMember): boolean {

@@ -42,9 +42,9 @@ export interface MemberUpdate<Member> {
  * What another member tells about the new version.
  * - `none`: nothing, because it has another version.
  * - `pending`: nothing yet, because its own update has still to replace it.
- * - `unproven`: it has the version, and is not healthy in it.
+ * - `unproven`: it has the version, and is not healthy in it, or not for long enough.
  * - `unknown`: it is stopped, and may have failed in the version before that.
- * - `failed`: its update to the version was rolled back or paused.
+ * - `failed`: its update to the version was rolled back or paused, or it crashes in it again and again.
  */
 export type Trial = 'none' | 'pending' | 'unproven' | 'unknown' | 'failed' | 'passed';
 

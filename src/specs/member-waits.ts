@@ -16,12 +16,13 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { isFailing, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
-import { objectionTo, type Trial } from './member-rule.js';
+import { crashesBefore, hasStarted, isFailing, isOnProbation, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
+import { objectionTo, type MemberUpdate, type Trial } from './member-rule.js';
 import { sameVersion, sharesChange } from './member-versions.js';
 import { memberOf } from './members.js';
-import { THRESHOLDS, uptimeMs } from './replicas.js';
+import { hasEndedItself, THRESHOLDS, uptimeMs } from './replicas.js';
 import { sameProgram } from './task-dirty.js';
+import { isOverdue } from './waits.js';
 
 /** For this long, an update of a broken group counts as its repair. */
 const REPAIR_MS = 10 * 60_000;
@@ -42,17 +43,7 @@ export function awaitedMember(
   const members = membersWith(service, swarm).map((one) => ({ ...one, isFailing: isFailing(one.replica, nowMs) }));
   const own = members.find((member) => member.service.id === service.id && member.slot === task.slot);
   if (own === undefined) return undefined;
-  const isNew = ({ spec }: Task): boolean => sameProgram(service.spec?.task, spec);
-  const goesBack = own.replica?.tasks.some((old) => old.wasHealthy === true && isNew(old) && !isNew(task)) === true;
-  const sinceMs = waitingSinceMs(service, own);
-  const update = {
-    wasHealthy: task.wasHealthy === true,
-    isRecent: Math.abs(nowMs - msFromTimestamp(service.updateStatus?.startedAt)) < REPAIR_MS,
-    goesBack,
-    trialOn: (other: Member): Trial =>
-      !goesBack && hasGivenUp(other, service, task, sinceMs) ? 'failed' : trialOn(other, service, task, nowMs),
-    isFresh: (other: Member) => isFresh(other, nowMs),
-  };
+  const update = updateOf(own, task, nowMs);
   const objection = objectionTo<Member>({ stops: [own], update }, members);
   if (objection?.kind !== 'missing member') return undefined;
   const trial = update.trialOn(objection.other);
@@ -70,6 +61,24 @@ export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: num
   const standby = tasks.find((task) => task.standby !== undefined && taskState(task) === TaskState.READY);
   const incumbent = tasks.find(({ id }) => id === standby?.standby?.taskId);
   return incumbent && awaitedMember(service, incumbent, swarm, nowMs);
+}
+
+/**
+ * A task of the service `other` on which the version has failed that the service's update still has to bring to `task`.
+ * Undefined if that failure does not hold up the update, or no longer does.
+ */
+export function failureOn(other: Service, service: Service, task: Task, swarm: SwarmObjects, nowMs: number): Task | undefined {
+  const members = membersWith(service, swarm);
+  const own = members.find((member) => member.service.id === service.id && member.slot === task.slot);
+  if (own === undefined) return undefined;
+  const trials = members.filter((member) => member.service.id === other.id).map(updateOf(own, task, nowMs).trialOn);
+  const update = { before: task.spec, after: service.spec?.task };
+  const tried = swarm
+    .tasksOf(other.id)
+    .filter((old) => hasStarted(old) && sharesChange(update, { before: task.spec, after: old.spec }));
+  const failed = tried.find((old) => hasEndedItself(old) || isOverdue(old));
+  if (trials.includes('failed')) return failed ?? tried[0];
+  return trials.every((trial) => trial === 'passed' || trial === 'none') ? undefined : failed;
 }
 
 /** The member for which a safe drain has to wait before it stops the service's member on the node, or lets it move. */
@@ -91,6 +100,22 @@ export function awaitedByMove(service: Service, nodeId: string, swarm: SwarmObje
   return objections.find((objection) => objection?.kind === 'missing member')?.other;
 }
 
+/** Describes the update that would replace the member's task. */
+function updateOf(own: Member, task: Task, nowMs: number): MemberUpdate<Member> {
+  const { service, replica } = own;
+  const isNew = ({ spec }: Task): boolean => sameProgram(service.spec?.task, spec);
+  const goesBack = replica?.tasks.some((old) => old.wasHealthy === true && isNew(old) && !isNew(task)) === true;
+  const sinceMs = waitingSinceMs(service, own);
+  return {
+    wasHealthy: task.wasHealthy === true,
+    isRecent: Math.abs(nowMs - msFromTimestamp(service.updateStatus?.startedAt)) < REPAIR_MS,
+    goesBack,
+    trialOn: (other) =>
+      !goesBack && hasGivenUp(other, service, task, sinceMs) ? 'failed' : trialOn(other, service, task, nowMs),
+    isFresh: (other) => isFresh(other, nowMs),
+  };
+}
+
 /** What another member tells about the version that the service's update brings to the task. */
 function trialOn(other: Member, service: Service, task: Task, nowMs: number): Trial {
   const { replica, service: otherService } = other;
@@ -101,17 +126,21 @@ function trialOn(other: Member, service: Service, task: Task, nowMs: number): Tr
   if (!replica.live.every(isCurrent)) return 'pending';
   if (otherService.id === service.id && isPaused(service)) return 'failed';
   if (!sharesChange(update, { before: otherService.previousSpec?.task, after: current })) return 'none';
+  if (other.kind === 'healthy' && isOnProbation(other.task, replica, nowMs))
+    return crashesBefore(other.task, replica) >= THRESHOLDS.finding.ends ? 'failed' : 'unproven';
   if (other.kind === 'healthy') return isFresh(other, nowMs) ? 'unproven' : 'passed';
   if (other.kind !== 'without node') return 'unproven';
   // A task keeps its last state while its node is down.
   const last = replica.tasks.find((old) => hasStarted(old) && isCurrent(old));
   if (last === undefined) return 'none';
-  return taskState(last) === TaskState.RUNNING ? 'passed' : 'unproven';
+  const successor = replica.tasks[replica.tasks.indexOf(last) - 1];
+  const lostMs = successor === undefined ? nowMs : createdMs(successor);
+  return taskState(last) === TaskState.RUNNING && !isOnProbation(last, replica, lostMs) ? 'passed' : 'unproven';
 }
 
 /**
  * Whether another member has tried the same version while this update waited, and has left it again: by a rollback, or
- * for a third version without having been healthy.
+ * for a third version without having been healthy. After a crash, a short time of health does not count.
  */
 function hasGivenUp(
   { service: otherService, replica }: Member,
@@ -129,7 +158,10 @@ function hasGivenUp(
   const isLikeUpdate = (spec: TaskSpec | undefined): boolean =>
     sharesChange(update, { before: task.spec, after: spec });
   const tried = left.filter(({ spec }) => isLikeUpdate(spec));
-  return tried.length > 0 && !tried.some(({ wasHealthy }) => wasHealthy) && !isLikeUpdate(current);
+  const neededMs = tried.some(hasEndedItself) ? THRESHOLDS.member.afterCrashMs : 0;
+  const hasWorked = (old: Task): boolean =>
+    old.wasHealthy === true && Math.abs(statusMs(old) - createdMs(old)) >= neededMs;
+  return tried.length > 0 && !tried.some(hasWorked) && !isLikeUpdate(current);
 }
 
 /** Since when the member has waited for its service's version. A restart begins a new update, but the same wait. */
@@ -157,9 +189,4 @@ function isFresh(member: Member, nowMs: number): boolean {
   const steadyMs = hasHealthCheck(task.spec) ? 0 : THRESHOLDS.deployment.steadyMs;
   const afterCrashMs = isFailing(replica, nowMs) ? THRESHOLDS.revision.steadyMs : 0;
   return uptimeMs(task, nowMs) < Math.max(delayMs, steadyMs, afterCrashMs);
-}
-
-/** A task that only stood by, or whose image was missing, has tried nothing. */
-function hasStarted(task: Task): boolean {
-  return task.standby === undefined && taskState(task) >= TaskState.STARTING && task.nodeId !== '';
 }

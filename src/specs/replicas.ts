@@ -29,6 +29,8 @@ export const THRESHOLDS = {
    * `earlyMs` says little about its spec, unless that happens again: a single failure may be a reboot of its node.
    */
   revision: { steadyMs: 30_000, earlyMs: 120_000, earlyAgainMs: 600_000 },
+  /** A member of a replicated group that has crashed in a new version must run this long before the next one gets it. */
+  member: { afterCrashMs: 120_000 },
 } as const;
 
 /** How one replica of a service is doing. */

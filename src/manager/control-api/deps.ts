@@ -124,6 +124,8 @@ export interface ServiceDraft extends ServiceReview {
 }
 
 export interface WriteContext extends Pick<ChangeContext, 'automation' | 'successorOf'> {
+  /** Without it, a member that leaves its group pauses no update. A stack's rollback gives the others their specs too. */
+  readonly clock?: ChangeContext['clock'];
   /** The services of the stack before this transaction, if it changes several. */
   readonly stackBefore?: readonly Service[];
 }

@@ -1,5 +1,6 @@
 import { encodedLength, nameOf, ServiceSchema, type Service } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
+import { memberKeyOf } from '../../specs/members.js';
 import {
   by,
   deepFreeze,
@@ -7,6 +8,7 @@ import {
   type ReadTransaction,
   type WriteTransaction,
 } from '../../store/index.js';
+import { pauseIfFailureLeaves } from '../orchestrator/failed-members.js';
 import { admitService } from './admission.js';
 import { written, type ServiceDraft, type WriteContext } from './deps.js';
 import { alreadyExists } from './errors.js';
@@ -21,6 +23,8 @@ const SERVICE_BYTES_MAX = TRANSACTION_BYTES_MAX - 64 * 2 ** 10;
 /** Checks and writes a service. Updates, deployments and rollbacks all go through here. */
 export function storeService(tx: WriteTransaction, context: WriteContext, draft: ServiceDraft): Service {
   checkService(tx, context, draft);
+  if (context.clock !== undefined && draft.before !== undefined && memberKeyOf(draft.before) !== memberKeyOf(draft.after))
+    pauseIfFailureLeaves(tx, draft.before, context.clock.nowMs());
   if (draft.before === undefined) tx.create('service', draft.after);
   else tx.update('service', draft.after);
   context.automation?.fulfil(tx, draft.requested, draft);

@@ -19,6 +19,7 @@ import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { pauseIfFailureLeaves } from '../orchestrator/failed-members.js';
 import { admitServiceSpec } from './admission.js';
 import {
   commit,
@@ -127,7 +128,8 @@ export function draftService(
   return { ...draft, after: withMemory(tx, control, safe) };
 }
 
-export function removeService(tx: WriteTransaction, { automation }: ChangeContext, service: Service): void {
+export function removeService(tx: WriteTransaction, { automation, clock }: ChangeContext, service: Service): void {
+  pauseIfFailureLeaves(tx, service, clock.nowMs());
   automation?.beforeRemoval(tx, service);
   tx.remove('service', service.id);
 }

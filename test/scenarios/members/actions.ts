@@ -6,7 +6,7 @@ import type { GroupUser } from './user.js';
 import { replicasOf } from './witness.js';
 
 /** An image that cannot be pulled harms nobody, so it is rare. */
-const WEIGHTED_FLAWS: readonly Flaw[] = [...FLAWS, 'hangs', 'hangs', 'exits'];
+const WEIGHTED_FLAWS: readonly Flaw[] = [...FLAWS, 'hangs', 'hangs', 'exits', 'crashes', 'crashes'];
 
 /** The doctor reports most problems only after a minute. */
 const FINDING_MS = 70_000;
@@ -38,6 +38,7 @@ export const ACTIONS: readonly Action[] = [
   ...action(3, 'deploys a bad version', (user) => deploy(user, user.pick(WEIGHTED_FLAWS))),
   ...action(1, 'updates services to a good version', (user) => update(user)),
   ...action(1, 'updates services to a bad version', (user) => update(user, user.pick(WEIGHTED_FLAWS))),
+  ...action(2, 'removes the member on which a version has failed', removeFailedMember),
   ...action(2, 'rolls back', (user) => changeStackOrService(user, 'rollback')),
   ...action(2, 'restarts', (user) => changeStackOrService(user, 'restart')),
   ...action(1, 'drains a node at once', (user) => drain(user, '')),
@@ -92,6 +93,16 @@ function deploy(user: GroupUser, flaw?: Flaw): Promise<unknown> {
   const { shape } = user.anyGroup();
   user.images.set(shape, user.newImage(shape, flaw));
   return user.deploy(`--take-over ${detach(user)}`);
+}
+
+/** The next deployment brings the member back. */
+async function removeFailedMember(user: GroupUser): Promise<void> {
+  const { stage } = user;
+  await deploy(user, user.pick<Flaw>(['hangs', 'exits', 'crashes']));
+  await stage.pass(FINDING_MS);
+  const { shape, members } = user.anyGroup();
+  const failed = members.find((member) => stage.containers.lastOf(member)?.flaw !== undefined);
+  if (shape.layout === 'services' && failed !== undefined) await user.run(`service rm ${failed}`);
 }
 
 async function update(user: GroupUser, flaw?: Flaw): Promise<void> {

@@ -11,8 +11,8 @@ const START_MS = 500;
 const STOP_MS = [0, 500, 3_000];
 const PROBE_MS = 1_000;
 
-/** How long a version runs that has the flaw `exits`. */
-const EXIT_MS = 2_000;
+/** How long a task with this flaw may run before it exits by itself. A member needs about 3 s to join its group. */
+const RUN_MS: Partial<Record<Flaw, readonly number[]>> = { exits: [2_000], crashes: [4_000, 5_000, 20_000, 45_000] };
 
 /** One run of a member's container. Its times are on the monotonic clock. */
 export interface Run {
@@ -87,11 +87,13 @@ export class Containers {
 
   #script(task: Task): SimScript {
     const flaw = flawOf(imageOfSpec(task.spec));
+    const choices = flaw && RUN_MS[flaw];
+    const runMs = choices?.[randomInt(this.random, choices.length)];
     return {
       startMs: START_MS,
       shutdownMs: STOP_MS[randomInt(this.random, STOP_MS.length)] ?? 0,
       ...(flaw === 'missing' && { prepareError: 'No such image' }),
-      ...(flaw === 'exits' && { runMs: EXIT_MS, exitCode: 1 }),
+      ...(runMs !== undefined && { runMs, exitCode: 1 }),
       onStart: () => this.#started(task),
       onExit: (code) => this.#exited(task, code),
     };
@@ -121,7 +123,7 @@ export class Containers {
     const run = this.ofTask(task.id);
     if (run === undefined) return;
     run.endMs = this.world.clock.monotonicMs();
-    if (run.flaw === 'exits' && code === 1) run.failedMs = run.endMs;
+    if (run.flaw !== undefined && run.flaw in RUN_MS && code === 1) run.failedMs = run.endMs;
   }
 
   async #untilHealthy(controller: SimController, report: ReportHealthWait | undefined, signal: AbortSignal) {

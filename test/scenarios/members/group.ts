@@ -49,7 +49,7 @@ export class Group {
   }
 
   tick(nowMs: number): void {
-    const able = this.containers.running(this.members).filter(({ flaw }) => flaw === undefined);
+    const able = this.containers.running(this.members).filter(({ flaw }) => flaw === undefined || flaw === 'crashes');
     if (this.#primary !== undefined && !able.includes(this.#primary)) this.#losePrimary(able, nowMs);
     const primary = (this.#primary ??= this.#choosePrimary(able, nowMs));
     if (primary !== undefined) {

@@ -8,8 +8,11 @@ export const PREVIEW = 'pr7';
 export const UNHEALTHY_MS = 30_000;
 const HEALTH_CHECK = { test: ['CMD', 'joined'], interval: '10s', retries: 3 };
 
-/** How a version fails: it never becomes healthy, it exits soon after its start, or no node can pull it. */
-export const FLAWS = ['hangs', 'exits', 'missing'] as const;
+/**
+ * How a version fails: it never becomes healthy, it exits soon after its start, no node can pull it, or it crashes some
+ * seconds after it has become healthy.
+ */
+export const FLAWS = ['hangs', 'exits', 'missing', 'crashes'] as const;
 export type Flaw = (typeof FLAWS)[number];
 
 export interface GroupShape {

@@ -130,7 +130,7 @@ export class MemberRules {
   #checkVersion(run: Run, others: readonly string[]): void {
     const { containers, witness } = this.facts;
     const [last, wish] = [witness.lastHealthy(run.member), witness.wishFor(run)];
-    if (last === undefined || wish?.image !== run.image) return;
+    if (last === undefined || last.image === run.image || wish?.image !== run.image) return;
     const stop = witness.stopOf(last);
     const leftMs = stop?.atMs ?? last.endMs ?? this.#nowMs;
     const isRepeated = containers.runsOf(run.member).some((one) => one.image === run.image && one.startMs > leftMs);
@@ -142,6 +142,8 @@ export class MemberRules {
       const latest = earlier.at(-1);
       if (earlier.some(hasFailed)) return true;
       if (latest?.image !== run.image || (latest.endMs ?? Infinity) <= leftMs) return false;
+      // Until its first crash, nobody can tell such a version from a good one.
+      if (latest.flaw === 'crashes' && latest.healthyMs !== undefined) return false;
       // A trial that the user has ended before it could fail says nothing about the version.
       const { isOwnDeed = false, atMs = Infinity } = witness.stopOf(latest) ?? {};
       return latest.failedMs !== undefined || !isOwnDeed || atMs > leftMs;

@@ -19,7 +19,7 @@ import { copiesOn } from '../judge/copies.js';
 import { Judge } from '../judge/judge.js';
 import { Containers } from './containers.js';
 import { Group } from './group.js';
-import { STACK, type GroupShape, type Shape } from './project.js';
+import { servicesOf, STACK, type GroupShape, type Shape } from './project.js';
 import { MemberRules } from './rules.js';
 import { replicasOf, Witness } from './witness.js';
 
@@ -172,8 +172,10 @@ export class GroupStage implements ShellStage {
   }
 
   /** A member whose own service is scaled to 0 is only stopped. To scale the only service reconfigures the group. */
-  #sizeOf({ name, layout, size }: GroupShape): number {
-    return layout === 'services' ? size : replicasOf(this.service(`${STACK}_${name}`));
+  #sizeOf(group: GroupShape): number {
+    const { name, layout } = group;
+    if (layout === 'replicas') return replicasOf(this.service(`${STACK}_${name}`));
+    return servicesOf(group).filter((service) => this.service(`${STACK}_${service}`) !== undefined).length;
   }
 
   /** The doctor, restores and the nodes' inventory. There is no Raft group for the doctor to examine. */

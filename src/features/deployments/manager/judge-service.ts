@@ -25,7 +25,7 @@ import {
 } from '../../../api/index.js';
 import { SECOND_MS } from '../../../base/index.js';
 import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
-import { isStuck, memberWords } from '../../../specs/member-health.js';
+import { isOnProbation, isStuck, memberWords } from '../../../specs/member-health.js';
 import { memberInTheWay } from '../../../specs/member-waits.js';
 import { memberOf } from '../../../specs/members.js';
 import { hasEndedItself, isLive, replicasOf, THRESHOLDS, uptimeMs, type Replica } from '../../../specs/replicas.js';
@@ -90,6 +90,8 @@ interface ClassifiedTasks {
   readonly hasStopping: boolean;
   /** Whether the stored state of some task may be outdated; see `hasStaleStatus`. */
   readonly hasStaleTask: boolean;
+  /** Whether an updated member of a replicated group has crashed, and has not stayed healthy for long enough since. */
+  readonly hasUnprovenMember: boolean;
   /** Whether a task runs, and has either passed a health check or run for some seconds. */
   readonly isSteady: (task: Task) => boolean;
 }
@@ -202,10 +204,15 @@ function classifyTasks(
   const mayRejoin = memberOf(service) !== undefined && Math.abs(nowMs - startedMs) < REJOIN_MS;
   const hasHadTime = (task: Task): boolean =>
     Math.abs(nowMs - statusMs(task)) >= graceMs && !(mayRejoin && statusMs(task) < startedMs);
+  const ended = deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task)));
+  const hasMemberCrashed = memberOf(service) !== undefined && change === DeployedService_Change.UPDATED && ended.length > 0;
+  const isUnproven = (replica: Replica): boolean =>
+    replica.running !== undefined && isOnProbation(replica.running, replica, nowMs);
   return {
     all,
     current: deployed.filter(isLive),
-    ended: deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task))),
+    ended,
+    hasUnprovenMember: hasMemberCrashed && replicasOf(service, all).some(isUnproven),
     neverHealthy: deployed.find((task) => isOverdue(task) && hasHadTime(task)),
     unreachable: Math.abs(nowMs - startedMs) < PORT_CORRECTION_MS ? undefined : deployed.find(hasClosedPort),
     hasStopping: all.some((task) => isStopping(task, nodes.get(task.nodeId))),
@@ -293,7 +300,7 @@ function verdictWhileWaiting(
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
-  { all, current, ended, neverHealthy, unreachable, hasStopping, hasStaleTask, isSteady }: ClassifiedTasks,
+  { all, current, ended, neverHealthy, unreachable, hasStopping, hasStaleTask, hasUnprovenMember, isSteady }: ClassifiedTasks,
   progress: Progress,
 ): Pick<DeployedService, 'state' | 'reason'> {
   const wait = waitOf(service, all);
@@ -301,7 +308,8 @@ function verdictOf(
     const states = { waiting: WAITING, blocked: FAILED, failed: HELD_BACK } as const;
     return { state: states[wait.state], reason: wait.text };
   }
-  if (progress.state === 'settled' && current.every(isSteady) && !hasStaleTask) return { state: DONE, reason: '' };
+  const isSettled = progress.state === 'settled' && current.every(isSteady) && !hasStaleTask;
+  if (isSettled && !hasUnprovenMember) return { state: DONE, reason: '' };
   const last = ended.find(({ id }) => id === endedTaskIds.at(-1));
   const failure =
     progress.failure ?? (endedTaskIds.length >= THRESHOLDS.deployment.ends ? loopFailure(service, last) : undefined);
@@ -314,6 +322,7 @@ function verdictOf(
   if (neverHealthy !== undefined)
     return { state: FAILED, reason: `it runs, but has never been healthy (${neverHealthy.status?.err})` };
   if (unreachable !== undefined) return { state: FAILED, reason: `its new task runs, but ${unreachable.status?.err}` };
+  if (isSettled) return { state: WORKING, reason: 'it has crashed in the new version, and has to stay healthy' };
   const isStalled = (task: Task): boolean =>
     isOverdue(task) || (taskState(task) <= TaskState.READY && Boolean(task.status?.err));
   return { state: current.some(isStalled) && !hasStopping ? STALLED : WORKING, reason: details };

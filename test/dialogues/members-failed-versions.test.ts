@@ -1,0 +1,84 @@
+import { beforeEach, describe, expect, it } from 'vitest';
+
+import { imageOfSpec, serviceNameOf } from '../../src/api/index.js';
+import { DEPLOY, memberDialogues, members, replicas } from './members.test-helper.js';
+
+const { run, fail, world, running, images, findings } = memberDialogues();
+
+const NEW = ['db:2', 'db:2', 'db:2'];
+
+function oldImages(): readonly string[] {
+  return images().filter((image) => image === 'db:1');
+}
+
+describe.each([
+  ['services', (image: string) => members(image)],
+  ['replicas', (image: string) => [replicas(image)]],
+])('members that are %s', (_layout, declare) => {
+  beforeEach(() => run(...declare('db:1'), DEPLOY));
+
+  it('keep a version from the last one, if it crashes some seconds after each start', async () => {
+    await run('image late start=10s ends=9s exit=1', ...declare('late'));
+    const output = await fail('deploy --timeout 5m');
+    expect(output).toContain('stack rollback shop');
+    expect(output).not.toContain('gave up waiting');
+    await run('advance 15m');
+    expect(oldImages()).toHaveLength(1);
+    await run(...declare('db:2'), 'deploy --timeout 5m');
+    expect(images()).toEqual(NEW);
+  });
+});
+
+it('goes on when a member that has crashed once has stayed healthy for two minutes', async () => {
+  await run(...members('db:1'), DEPLOY, 'image db:2 start=20s', ...members('db:2'), 'deploy --detach', 'advance 30s');
+  const task = running().find(({ spec }) => imageOfSpec(spec) === 'db:2')!;
+  world().host(task.nodeId).executor.crash(task.id, 1);
+  await run('advance 2m');
+  expect(images()).toEqual(['db:1', 'db:2', 'db:2']);
+  await run('stack follow shop --timeout 2m');
+  expect(images()).toEqual(NEW);
+});
+
+it('does not count a member as deployed just after a crash', async () => {
+  await run(...members('db:1'), DEPLOY, 'image db:2 start=20s', ...members('db:2'), 'deploy --detach', 'advance 50s');
+  const task = running().find(({ spec }) => imageOfSpec(spec) === 'db:2')!;
+  world().host(task.nodeId).executor.crash(task.id, 1);
+  expect(await fail('stack follow shop --timeout 1m')).toContain('has crashed in the new version');
+  await run('stack follow shop --timeout 2m');
+});
+
+it('advises to wait if a move is refused because another member is being updated', async () => {
+  await run(...members('db:1'), DEPLOY, 'nodes w4', 'image db:2 start=1m');
+  await run('service update shop_db1 --image db:2 --detach', 'advance 5s');
+  expect(await fail('data move v2 --to w4')).toContain('which is starting: try again when that one is healthy');
+});
+
+describe('when the member on which a version has failed leaves the group', () => {
+  let failed: string;
+
+  beforeEach(async () => {
+    await run(...members('db:1'), DEPLOY, ...members('bad'), 'deploy --detach', 'advance 1m');
+    const healthy = running().map(serviceNameOf);
+    failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name)) ?? '';
+  });
+
+  it.each(['service rm NAME', 'service update NAME --label-rm com.swarmkit.member-of --detach --yes'])(
+    'by "%s", the others keep their version until it is corrected',
+    async (command) => {
+      await run(command.replace('NAME', failed), 'advance 1m', 'change-leader', 'advance 1m');
+      const task = running()[0]!;
+      world().host(task.nodeId).executor.crash(task.id, 1);
+      await run('advance 1m');
+      expect(images()).toEqual(['db:1', 'db:1']);
+      expect(await findings()).toContain('paused');
+      await run(...members('db:2'), `${DEPLOY} --take-over`);
+      expect(images()).toEqual(NEW);
+    },
+  );
+});
+
+it('goes on with an update when a member is removed that has not tried it', async () => {
+  await run(...members('db:1'), DEPLOY, 'stack stop shop shop_db3');
+  await run('service update shop_db1 --image db:2 --detach', 'advance 1m', 'service rm shop_db3', 'advance 1m');
+  expect(images()).toEqual(['db:1', 'db:2']);
+});
