@@ -1,5 +1,8 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
+import { imageOfSpec, serviceNameOf, type Task } from '../../../src/api/index.js';
+import { isUp } from '../../../src/manager/orchestrator/task.js';
+import { by } from '../../../src/store/index.js';
 import { ComposeSwarm } from '../takeovers/swarm.js';
 
 /** @param replicas of each service, by its name. All are members of one group. */
@@ -30,4 +33,90 @@ it('plans no wait for members whose group keeps its majority without a node that
   const plan = await swarm.succeed(`${deployment(swarm, '2', five)} --plan`);
   expect(plan).toMatch(/^warning: the update of db\d will wait for node w5, which is down$/m);
   expect(plan).not.toContain('cannot be scheduled');
+});
+
+interface GroupFile {
+  readonly names?: readonly string[];
+  readonly tag?: string;
+  readonly networks?: readonly string[];
+  readonly group?: string;
+  readonly hasCheck?: boolean;
+}
+
+/** A deployment of a group with one service for each member. */
+function groupDeployment(swarm: ComposeSwarm, given: GroupFile = {}): string {
+  const { names = ['db1', 'db2', 'db3'], tag = '1', networks = ['old'], group = 'db', hasCheck = true } = given;
+  const member = {
+    image: `member:${tag}`,
+    restart: 'always',
+    networks: Object.fromEntries(networks.map((name) => [name, null])),
+    ...(hasCheck && { healthcheck: { test: ['CMD', 'joined'] } }),
+    deploy: { labels: { 'com.swarmkit.member-of': group } },
+  };
+  const file = {
+    services: Object.fromEntries(names.map((name) => [name, member])),
+    networks: Object.fromEntries(networks.map((name) => [name, { name: `shop_${name}` }])),
+    volumes: {},
+  };
+  return `stack deploy shop --file ${swarm.checkOut({ file, tracked: [] })} --yes`;
+}
+
+describe('a group of three', () => {
+  async function deployed(file: GroupFile = {}): Promise<ComposeSwarm> {
+    const swarm = await new ComposeSwarm().start(['m1', 'w2', 'w3']);
+    await swarm.succeed(groupDeployment(swarm, file));
+    return swarm;
+  }
+
+  const runningTasks = (swarm: ComposeSwarm) => swarm.cluster.view((tx) => tx.find('task', by.all())).filter(isUp);
+
+  it('is refused a move to another network, and makes it in two steps', async () => {
+    const swarm = await deployed();
+    const before = runningTasks(swarm);
+    const refused = await swarm.run(groupDeployment(swarm, { networks: ['new'] }));
+    expect(refused.text).toMatch(/would share no network.*first give the members both/s);
+    expect([refused.code, runningTasks(swarm)]).toEqual([1, before]);
+    for (const networks of [['old', 'new'], ['new']])
+      expect(await swarm.succeed(groupDeployment(swarm, { networks }))).not.toContain('share no network');
+    expect(runningTasks(swarm).map(({ spec }) => spec?.networks.length)).toEqual([1, 1, 1]);
+  });
+
+  it('is only warned of a move to another network if it has no health checks', async () => {
+    const swarm = await deployed({ hasCheck: false });
+    const output = await swarm.succeed(groupDeployment(swarm, { hasCheck: false, networks: ['new'] }));
+    expect(output).toContain('warning: an updated member of db would share no network');
+  });
+
+  it('is refused the removal of a failed member, unless the version is corrected', async () => {
+    const swarm = await deployed();
+    const isNew = (task: Task): boolean => imageOfSpec(task.spec).startsWith('member:2');
+    swarm.script = (task) => (isNew(task) ? { unhealthy: true } : {});
+    await swarm.succeed(`${groupDeployment(swarm, { tag: '2' })} --detach`);
+    await swarm.cluster.step(60_000);
+    const names = runningTasks(swarm).filter((task) => !isNew(task)).map((task) => serviceNameOf(task).replace('shop_', ''));
+    const refused = await swarm.run(`${groupDeployment(swarm, { names, tag: '2' })} --prune`);
+    expect([refused.code, refused.text]).toEqual([1, expect.stringContaining('the version that has failed on it')]);
+    await swarm.succeed(`${groupDeployment(swarm, { names, tag: '3' })} --prune`);
+  });
+
+  it('is warned if --prune takes its majority', async () => {
+    const swarm = await deployed();
+    const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);
+    expect(await plan(['a1', 'a2', 'a3'])).toContain('without a healthy majority');
+    expect(await plan(['db1', 'db2'])).not.toContain('without a healthy majority');
+    await swarm.succeed('stack stop shop shop_db2');
+    expect(await plan(['db1', 'db2'])).toContain('without a healthy majority');
+  });
+
+  it('is told which of too many members come from earlier deployments', async () => {
+    const swarm = await deployed();
+    const { text } = await swarm.run(`${groupDeployment(swarm, { names: ['a1', 'a2', 'a3'] })} --plan`);
+    expect(text).toContain('db has 6 members, counting shop_db1');
+  });
+
+  it('plans no outage for a new name of the group', async () => {
+    const swarm = await deployed();
+    const plan = await swarm.succeed(`${groupDeployment(swarm, { group: 'pg', tag: '2' })} --plan`);
+    expect(plan.match(/one member at a time/g)).toHaveLength(3);
+  });
 });

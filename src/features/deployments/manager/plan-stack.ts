@@ -16,6 +16,7 @@ import {
   type StoreSnapshot,
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
+import { fellowMembers, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
 import { outageWarnings } from '../../proxy/model/site-states.js';
@@ -76,10 +77,11 @@ export async function planStack(
       written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
       tx,
       facts: swarm,
+      nowMs: context.clock.nowMs(),
       forecasts: forecastsOf(new Map(planned), placedLate),
     });
     const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
-    const judged = steps.map((step) => withResults(step, byStep.get(step) ?? []));
+    const judged = steps.map((step) => withResults(withFinalGroup(tx, step), byStep.get(step) ?? []));
     return create(StackPlanSchema, {
       steps: [...withGroupMoves(judged, rehearsal, tx), ...kept].map(withOldDetail),
       // Stranded tasks are left out here. Their number is in each step's `stranded`, from which clients build the
@@ -87,6 +89,15 @@ export async function planStack(
       obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,
     });
   });
+}
+
+/** Services are planned one after the other, so the first member that gets a new group's label seems to be alone. */
+function withFinalGroup(tx: ReadTransaction, step: PlannedStep): PlannedStep {
+  const [service] = step.plan === undefined ? [] : tx.find('service', by.name(step.name));
+  if (service === undefined || step.plan === undefined || memberOf(service) === undefined) return step;
+  const hasFellows = fellowMembers(service, tx.find('service', by.all())).length > 0;
+  const takesTurns = hasFellows && step.plan.slots.some(({ wave }) => wave > 0n);
+  return takesTurns ? { ...step, plan: { ...step.plan, memberOf: memberOf(service) ?? '' } } : step;
 }
 
 /**

@@ -97,7 +97,7 @@ export function standingOf(service: DeployedService, { isBrief }: { readonly isB
   }
   const future = {
     [WORKING]: '; its tasks continue starting',
-    [WAITING]: '; it continues when its dependencies are ready',
+    [WAITING]: '; it continues when the services that it waits for are ready',
   };
   const next = state === WORKING || state === WAITING ? future[state] : '';
   if (runsNothing(service)) {

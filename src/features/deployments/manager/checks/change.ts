@@ -33,6 +33,8 @@ export interface Change {
    * before the change.
    */
   readonly facts: Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
+  /** The time of a deployment. The checks of other changes need none. */
+  readonly nowMs?: number;
   /** Where the scheduler would put the new tasks, by the name of their service. */
   readonly forecasts: ReadonlyMap<string, Forecast>;
 }

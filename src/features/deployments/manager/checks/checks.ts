@@ -32,7 +32,7 @@ export const CHECKS = {
   'full network': { find: overfilledNetworks, refuses: ['deployment'] },
   'no node': { find: strandedTasks, refuses: ['deployment'] },
   'stopped dependency': { find: stoppedDependencies, refuses: ['deployment'] },
-  'weak group': { find: weakGroups, refuses: [] },
+  'weak group': { find: weakGroups, refuses: ['deployment'] },
   loss: { find: losses, refuses: [] },
   'unsaved password': { find: unsavedPasswords, refuses: [] },
   'shared password': { find: sharedPasswords, refuses: [] },

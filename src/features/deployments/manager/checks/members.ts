@@ -1,12 +1,15 @@
 import { hasHealthCheck, nameOf, nodeName, type Service } from '../../../../api/index.js';
+import { listOf } from '../../../../base/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
 import { fellowMembers, isScaledToZero, memberCount, memberOf } from '../../../../specs/members.js';
 import { dataRecord, isPerSlot, volumeInSlot, volumePatterns } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
+import { cutOffMembers, removedMembers } from './member-changes.js';
 
 /**
  * Warns of a replicated group that could not stay available: it has fewer than three members, more members than nodes,
- * or a member without a health check. It warns only when a service joins the group or the group's size changes.
+ * or a member without a health check. It warns only when a service joins the group or the group's size changes. It
+ * also finds the changes of `member-changes.ts`, which alone can refuse a deployment.
  */
 export function weakGroups(change: Change): readonly Problem[] {
   const problems = writtenServices(change).flatMap(({ name, old, next }) => {
@@ -14,17 +17,19 @@ export function weakGroups(change: Change): readonly Problem[] {
     const size = sizeOf(next, change.after);
     const isAsBefore = old !== undefined && memberOf(old) === group && sizeOf(old, change.before) === size;
     if (group === undefined || isAsBefore || isScaledToZero(next)) return [];
+    const undeclared = fellowMembers(next, change.after).map(nameOf).filter((fellow) => !change.written.has(fellow));
+    const counting = change.kind === 'deployment' && undeclared.length > 0 ? `, counting ${listOf(undeclared)} from earlier deployments` : '';
     const texts = [
       size === 1 && `${name} is the only member of ${group}: give the others the same label ${MEMBER_OF_LABEL}`,
       size === 2 && `${group} has two members, so it loses its majority with either of them: add a third`,
       size > change.facts.nodes.length &&
-        `${group} has ${size} members, and each needs a node of its own: add nodes, or remove members`,
+        `${group} has ${size} members${counting}, and each needs a node of its own: add nodes, or remove members`,
       !hasHealthCheck(next.spec?.task) &&
         `${name} has no health check, so an update cannot tell when it has rejoined ${group}: add one`,
     ];
     return texts.filter((text) => text !== false).map((text) => ({ service: name, text }));
   });
-  return [...problems, ...membersScaledToZero(change), ...returningMembers(change)];
+  return [...problems, ...membersScaledToZero(change), ...returningMembers(change), ...cutOffMembers(change), ...removedMembers(change)];
 }
 
 /** Warns that a member which is scaled to 0 still counts, unless all others are scaled to 0 too. */

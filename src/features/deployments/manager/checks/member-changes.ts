@@ -1,0 +1,95 @@
+// Changes that a replicated group cannot make one member at a time.
+import { hasHealthCheck, nameOf, serviceNetworks, taskNetworks, type Service, type Task } from '../../../../api/index.js';
+import { listOf } from '../../../../base/index.js';
+import { isUp } from '../../../../manager/orchestrator/task.js';
+import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
+import { isRunning } from '../../../../specs/member-rule.js';
+import { sameVersion } from '../../../../specs/member-versions.js';
+import { failureOn } from '../../../../specs/member-waits.js';
+import { fellowMembers, memberKeyOf, memberOf } from '../../../../specs/members.js';
+import { by } from '../../../../store/index.js';
+import { writtenServices, type Change, type Problem } from './change.js';
+
+type Networks = ReturnType<typeof serviceNetworks>;
+
+/**
+ * Finds members whose new tasks would share no network with the members that they reach now. The first one could not
+ * rejoin its group, and with a health check the others would wait for it for ever.
+ */
+export function cutOffMembers(change: Change): readonly Problem[] {
+  const { tasksOf } = swarmBefore(change);
+  return writtenServices(change).flatMap(({ name, old, next }) => {
+    if (old === undefined || memberOf(next) === undefined) return [];
+    const running = [old, ...fellowMembers(next, change.after)].flatMap((service) =>
+      tasksOf(service.id)
+        .filter(isUp)
+        .map((task) => ({ task, networks: taskNetworks(task, old) })),
+    );
+    const isCutOff = running.some(({ task, networks }) => {
+      const others = running.filter((other) => other.task.serviceId !== old.id || other.task.slot !== task.slot);
+      const reachesOne = (own: Networks): boolean => others.some((other) => shareNetwork(own, other.networks));
+      return task.serviceId === old.id && reachesOne(networks) && !reachesOne(serviceNetworks(next.spec));
+    });
+    if (!isCutOff) return [];
+    const isCertain = hasHealthCheck(next.spec?.task);
+    const outcome = isCertain ? 'so it could not get healthy, and the update would never end' : 'until they have moved too';
+    const text =
+      `an updated member of ${memberOf(next)} would share no network with those that wait for it, ${outcome}: ` +
+      'first give the members both the old and the new network, and remove the old one when that update is over';
+    return { service: name, text, isCertain };
+  });
+}
+
+/** Finds what the removal of members would do to the rest of their group. */
+export function removedMembers(change: Change): readonly Problem[] {
+  const remaining = new Set(change.after.map(({ id }) => id));
+  const removed = change.before.filter((service) => memberOf(service) !== undefined && !remaining.has(service.id));
+  return [...Map.groupBy(removed, memberKeyOf).values()].flatMap((services) => [
+    ...services.flatMap((service) => forgottenFailure(change, service)),
+    ...lostMajority(change, services),
+  ]);
+}
+
+/** A deployment tries a paused update again. Without the member that has failed, nothing would hold that update up. */
+function forgottenFailure(change: Change, removed: Service): readonly Problem[] {
+  const { nowMs } = change;
+  if (nowMs === undefined) return [];
+  const swarm = swarmBefore(change);
+  const waiting = writtenServices(change).filter(({ old, next }) => {
+    if (old === undefined || !sameVersion(old.spec?.task, next.spec?.task)) return false;
+    const waitsForRemoved = (task: Task): boolean =>
+      !sameVersion(old.spec?.task, task.spec) && failureOn(removed, old, task, swarm, nowMs) !== undefined;
+    return swarm.tasksOf(old.id).filter(isUp).some(waitsForRemoved);
+  });
+  if (waiting.length === 0) return [];
+  const text =
+    `without ${nameOf(removed)}, the version that has failed on it would reach ${listOf(waiting.map(({ name }) => name))}: ` +
+    'correct that version or go back to the earlier one, in this deployment or before it';
+  return [{ service: nameOf(removed), text, isCertain: true }];
+}
+
+/** @param removed services of one group. */
+function lostMajority(change: Change, removed: readonly Service[]): readonly Problem[] {
+  const [first] = removed;
+  if (first === undefined || fellowMembers(first, change.after).length === 0) return [];
+  const members = membersWith(first, swarmBefore(change));
+  const staying = members.filter(({ service }) => !removed.includes(service));
+  const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
+  if (stopping.length === 0 || staying.filter(isRunning).length > staying.length / 2) return [];
+  const names = listOf(stopping.map(({ name }) => name));
+  const remedy = staying.length === 0 ? 'replace one member in each deployment' : 'first repair the other members';
+  const text = `removing ${names} leaves ${memberOf(first)} without a healthy majority: to avoid an outage, ${remedy}`;
+  return [{ service: nameOf(first), text }];
+}
+
+function swarmBefore({ before, facts, tx }: Change): SwarmObjects {
+  const tasksOf = (serviceId: string): readonly Task[] => {
+    const known = facts.tasks.filter((task) => task.serviceId === serviceId);
+    return known.length > 0 ? known : tx.find('task', by.service(serviceId));
+  };
+  return { services: () => before, tasksOf, nodes: () => facts.nodes };
+}
+
+function shareNetwork(some: Networks, others: Networks): boolean {
+  return some.some(({ target }) => others.some((other) => other.target === target));
+}
