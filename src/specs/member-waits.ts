@@ -16,7 +16,16 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { crashesBefore, hasStarted, isFailing, isOnProbation, membersWith, type AwaitedMember, type Member, type SwarmObjects } from './member-health.js';
+import {
+  crashesBefore,
+  hasStarted,
+  isFailing,
+  isOnProbation,
+  membersWith,
+  type AwaitedMember,
+  type Member,
+  type SwarmObjects,
+} from './member-health.js';
 import { objectionTo, type MemberUpdate, type Trial } from './member-rule.js';
 import { sameVersion, sharesChange } from './member-versions.js';
 import { memberOf } from './members.js';
@@ -67,7 +76,13 @@ export function memberInTheWay(service: Service, swarm: SwarmObjects, nowMs: num
  * A task of the service `other` on which the version has failed that the service's update still has to bring to `task`.
  * Undefined if that failure does not hold up the update, or no longer does.
  */
-export function failureOn(other: Service, service: Service, task: Task, swarm: SwarmObjects, nowMs: number): Task | undefined {
+export function failureOn(
+  other: Service,
+  service: Service,
+  task: Task,
+  swarm: SwarmObjects,
+  nowMs: number,
+): Task | undefined {
   const members = membersWith(service, swarm);
   const own = members.find((member) => member.service.id === service.id && member.slot === task.slot);
   if (own === undefined) return undefined;

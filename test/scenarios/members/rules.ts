@@ -140,7 +140,9 @@ export class MemberRules {
       const hasFailed = ({ image, failedMs = Infinity }: Run): boolean =>
         image === run.image && failedMs > wish.sinceMs && failedMs < leftMs;
       const latest = earlier.at(-1);
-      if (earlier.some(hasFailed)) return true;
+      // The swarm cannot tell a crash from the stop that it has asked for.
+      const isSeen = (one: Run): boolean => one.flaw !== 'crashes' || witness.hasCrashed(one);
+      if (earlier.filter(isSeen).some(hasFailed)) return true;
       if (latest?.image !== run.image || (latest.endMs ?? Infinity) <= leftMs) return false;
       // Until its first crash, nobody can tell such a version from a good one.
       if (latest.flaw === 'crashes' && latest.healthyMs !== undefined) return false;

@@ -93,7 +93,9 @@ describe('a group of three', () => {
     swarm.script = (task) => (isNew(task) ? { unhealthy: true } : {});
     await swarm.succeed(`${groupDeployment(swarm, { tag: '2' })} --detach`);
     await swarm.cluster.step(60_000);
-    const names = runningTasks(swarm).filter((task) => !isNew(task)).map((task) => serviceNameOf(task).replace('shop_', ''));
+    const names = runningTasks(swarm)
+      .filter((task) => !isNew(task))
+      .map((task) => serviceNameOf(task).replace('shop_', ''));
     const refused = await swarm.run(`${groupDeployment(swarm, { names, tag: '2' })} --prune`);
     expect([refused.code, refused.text]).toEqual([1, expect.stringContaining('the version that has failed on it')]);
     await swarm.succeed(`${groupDeployment(swarm, { names, tag: '3' })} --prune`);

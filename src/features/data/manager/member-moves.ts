@@ -2,7 +2,14 @@
 import { nodeName } from '../../../api/index.js';
 import { compareTexts, refusal } from '../../../base/index.js';
 import { servicesGroupedWith } from '../../../specs/groups.js';
-import { hasMajority, isStuck, membersWith, memberWords, objectsIn, type Member } from '../../../specs/member-health.js';
+import {
+  hasMajority,
+  isStuck,
+  membersWith,
+  memberWords,
+  objectsIn,
+  type Member,
+} from '../../../specs/member-health.js';
 import { hasMajorityWithout, isRunning, objectionTo, type Objection } from '../../../specs/member-rule.js';
 import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -107,7 +114,9 @@ function objectionWords(tx: ReadTransaction, command: keyof typeof VERBS, object
   }
   const { member, other } = objection;
   if (objection.kind === 'missing member') {
-    const remedy = isStuck(other) ? `repair that one first, or stop this one ${yourself}` : 'try again when that one is healthy';
+    const remedy = isStuck(other)
+      ? `repair that one first, or stop this one ${yourself}`
+      : 'try again when that one is healthy';
     return `the ${command} would stop ${member.name}, and its group lacks ${memberWords(other)}: ${remedy}`;
   }
   const node = tx.get('node', objection.nodeId);

@@ -205,7 +205,8 @@ function classifyTasks(
   const hasHadTime = (task: Task): boolean =>
     Math.abs(nowMs - statusMs(task)) >= graceMs && !(mayRejoin && statusMs(task) < startedMs);
   const ended = deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task)));
-  const hasMemberCrashed = memberOf(service) !== undefined && change === DeployedService_Change.UPDATED && ended.length > 0;
+  const hasMemberCrashed =
+    memberOf(service) !== undefined && change === DeployedService_Change.UPDATED && ended.length > 0;
   const isUnproven = (replica: Replica): boolean =>
     replica.running !== undefined && isOnProbation(replica.running, replica, nowMs);
   return {
@@ -300,7 +301,17 @@ function verdictWhileWaiting(
 function verdictOf(
   { endedTaskIds }: DeployedService,
   service: Service,
-  { all, current, ended, neverHealthy, unreachable, hasStopping, hasStaleTask, hasUnprovenMember, isSteady }: ClassifiedTasks,
+  {
+    all,
+    current,
+    ended,
+    neverHealthy,
+    unreachable,
+    hasStopping,
+    hasStaleTask,
+    hasUnprovenMember,
+    isSteady,
+  }: ClassifiedTasks,
   progress: Progress,
 ): Pick<DeployedService, 'state' | 'reason'> {
   const wait = waitOf(service, all);

@@ -1,5 +1,12 @@
 // Changes that a replicated group cannot make one member at a time.
-import { hasHealthCheck, nameOf, serviceNetworks, taskNetworks, type Service, type Task } from '../../../../api/index.js';
+import {
+  hasHealthCheck,
+  nameOf,
+  serviceNetworks,
+  taskNetworks,
+  type Service,
+  type Task,
+} from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
 import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
@@ -32,7 +39,9 @@ export function cutOffMembers(change: Change): readonly Problem[] {
     });
     if (!isCutOff) return [];
     const isCertain = hasHealthCheck(next.spec?.task);
-    const outcome = isCertain ? 'so it could not get healthy, and the update would never end' : 'until they have moved too';
+    const outcome = isCertain
+      ? 'so it could not get healthy, and the update would never end'
+      : 'until they have moved too';
     const text =
       `an updated member of ${memberOf(next)} would share no network with those that wait for it, ${outcome}: ` +
       'first give the members both the old and the new network, and remove the old one when that update is over';

@@ -17,8 +17,13 @@ export function weakGroups(change: Change): readonly Problem[] {
     const size = sizeOf(next, change.after);
     const isAsBefore = old !== undefined && memberOf(old) === group && sizeOf(old, change.before) === size;
     if (group === undefined || isAsBefore || isScaledToZero(next)) return [];
-    const undeclared = fellowMembers(next, change.after).map(nameOf).filter((fellow) => !change.written.has(fellow));
-    const counting = change.kind === 'deployment' && undeclared.length > 0 ? `, counting ${listOf(undeclared)} from earlier deployments` : '';
+    const undeclared = fellowMembers(next, change.after)
+      .map(nameOf)
+      .filter((fellow) => !change.written.has(fellow));
+    const counting =
+      change.kind === 'deployment' && undeclared.length > 0
+        ? `, counting ${listOf(undeclared)} from earlier deployments`
+        : '';
     const texts = [
       size === 1 && `${name} is the only member of ${group}: give the others the same label ${MEMBER_OF_LABEL}`,
       size === 2 && `${group} has two members, so it loses its majority with either of them: add a third`,
@@ -29,7 +34,13 @@ export function weakGroups(change: Change): readonly Problem[] {
     ];
     return texts.filter((text) => text !== false).map((text) => ({ service: name, text }));
   });
-  return [...problems, ...membersScaledToZero(change), ...returningMembers(change), ...cutOffMembers(change), ...removedMembers(change)];
+  return [
+    ...problems,
+    ...membersScaledToZero(change),
+    ...returningMembers(change),
+    ...cutOffMembers(change),
+    ...removedMembers(change),
+  ];
 }
 
 /** Warns that a member which is scaled to 0 still counts, unless all others are scaled to 0 too. */
@@ -45,10 +56,12 @@ function membersScaledToZero(change: Change): readonly Problem[] {
   });
 }
 
-/** A replica that scaling has removed holds no node. If it is added again, it returns to its volumes all the same. */
+/** A member that was removed holds no node. If it is added again, it returns to its volumes all the same. */
 function returningMembers({ tx, after, ...change }: Change): readonly Problem[] {
   return writtenServices({ ...change, after }).flatMap(({ name, old, next }) => {
-    if (memberOf(next) === undefined || old === undefined || memberCount(next) <= memberCount(old)) return [];
+    const isAdded =
+      old === undefined ? fellowMembers(next, change.before).length > 0 : memberCount(next) > memberCount(old);
+    if (memberOf(next) === undefined || !isAdded) return [];
     const homes = [next, ...fellowMembers(next, after)].flatMap((service) => homesOf(tx, service));
     return [...Map.groupBy(homes, ({ nodeId }) => nodeId)].flatMap(([nodeId, members]) => {
       const node = tx.get('node', nodeId);
