@@ -8,7 +8,7 @@ import {
   type ReadTransaction,
   type WriteTransaction,
 } from '../../store/index.js';
-import { pauseIfFailureLeaves } from '../orchestrator/failed-members.js';
+import { pauseIfFailureLeaves } from '../../specs/member-departures.js';
 import { admitService } from './admission.js';
 import { written, type ServiceDraft, type WriteContext } from './deps.js';
 import { alreadyExists } from './errors.js';

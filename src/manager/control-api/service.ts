@@ -19,7 +19,7 @@ import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
-import { pauseIfFailureLeaves } from '../orchestrator/failed-members.js';
+import { pauseIfFailureLeaves } from '../../specs/member-departures.js';
 import { admitServiceSpec } from './admission.js';
 import {
   commit,

@@ -14,7 +14,7 @@ import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
 import { isUnschedulable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
 import { updateSettings, type UpdateSettings } from './update-settings.js';
-import type { UpdateVerdict } from './update-status.js';
+import type { UpdateVerdict } from '../../specs/update-status.js';
 
 /** What happened to a slot when its turn came. */
 export type SlotOutcome =

@@ -45,7 +45,7 @@ import {
 import { TimeHeap } from './time-heap.js';
 import { UpdateRun, type SlotOutcome } from './update-run.js';
 import { isRollingBack } from './update-settings.js';
-import { startedStatus, withVerdict, type UpdateVerdict } from './update-status.js';
+import { startedStatus, withVerdict, type UpdateVerdict } from '../../specs/update-status.js';
 import { isVacant } from './vacancy.js';
 
 /** Number of slots compared with their service before other work may get a turn. */

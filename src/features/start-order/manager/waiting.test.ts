@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
   type UpdateStatus,
 } from '../../../api/index.js';
-import { withVerdict } from '../../../manager/orchestrator/update-status.js';
+import { withVerdict } from '../../../specs/update-status.js';
 import { DEPLOYMENT_WAIT, taskWait, updateWait, failedWaitOf } from '../../../specs/waits.js';
 import { automaticChange, changedByItself, madeByItself, type AutomaticCause } from '../../automation/model/index.js';
 import { AFTER_LABEL, isCleared, waitFor } from '../model/index.js';

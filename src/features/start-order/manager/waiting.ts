@@ -10,7 +10,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
-import { IN_PROGRESS, rolledBack, startedStatus } from '../../../manager/orchestrator/update-status.js';
+import { IN_PROGRESS, rolledBack, startedStatus } from '../../../specs/update-status.js';
 import { WAITS_LABEL } from '../../../specs/labels.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import { isSameWait, updateWait, waitedWords, waitNote, withMessage, type Wait } from '../../../specs/waits.js';

@@ -5,8 +5,8 @@ import {
   UpdateStatusSchema,
   type Service,
   type UpdateStatus,
-} from '../../api/index.js';
-import { waitedWords, failedWaitOf, withMessage, type Wait } from '../../specs/waits.js';
+} from '../api/index.js';
+import { waitedWords, failedWaitOf, withMessage, type Wait } from './waits.js';
 
 /** How an update ended, or why it stopped. */
 export type UpdateVerdict =
