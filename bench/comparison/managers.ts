@@ -32,10 +32,11 @@ export function tasks(): Promise<RoundsOf<'tasks'>> {
   });
 }
 
+/** One round, because stock needs minutes to start and remove so many tasks. */
 export function largeSwarm(): Promise<RoundsOf<'large-swarm'>> {
   return withAgents(
     (swarms) =>
-      measureRounds(swarms, { rounds: 3 }, async ({ load }) => {
+      measureRounds(swarms, { rounds: 1 }, async ({ load }) => {
         const { shownMs, managerRssMib } = await startAndRemove(load, LARGE_SWARM.tasks);
         return { running: shownMs / 1_000, memory: managerRssMib };
       }),
