@@ -70,18 +70,16 @@ describe('a group of three', () => {
 
   const runningTasks = (swarm: ComposeSwarm) => swarm.cluster.view((tx) => tx.find('task', by.all())).filter(isUp);
 
-  it('is refused a move to another network, and makes it in two steps', async () => {
+  it('is warned of a move to another network, and makes it in two steps', async () => {
     const swarm = await deployed();
-    const before = runningTasks(swarm);
-    const refused = await swarm.run(groupDeployment(swarm, { networks: ['new'] }));
-    expect(refused.text).toMatch(/would share no network.*first give the members both/s);
-    expect([refused.code, runningTasks(swarm)]).toEqual([1, before]);
+    const plan = await swarm.succeed(`${groupDeployment(swarm, { networks: ['new'] })} --plan`);
+    expect(plan).toMatch(/warning: an updated member.*never ends.*first give the members both/s);
     for (const networks of [['old', 'new'], ['new']])
       expect(await swarm.succeed(groupDeployment(swarm, { networks }))).not.toContain('share no network');
     expect(runningTasks(swarm).map(({ spec }) => spec?.networks.length)).toEqual([1, 1, 1]);
   });
 
-  it('is only warned of a move to another network if it has no health checks', async () => {
+  it('is warned of such a move without health checks too', async () => {
     const swarm = await deployed({ hasCheck: false });
     const output = await swarm.succeed(groupDeployment(swarm, { hasCheck: false, networks: ['new'] }));
     expect(output).toContain('warning: an updated member of db would share no network');

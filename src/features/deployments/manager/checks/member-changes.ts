@@ -21,7 +21,8 @@ type Networks = ReturnType<typeof serviceNetworks>;
 
 /**
  * Finds members whose new tasks would share no network with the members that they reach now. The first one could not
- * rejoin its group, and with a health check the others would wait for it for ever.
+ * rejoin its group, and the others may wait for it for ever. It is only a warning, because not every health check needs
+ * the other members.
  */
 export function cutOffMembers(change: Change): readonly Problem[] {
   const { tasksOf } = swarmBefore(change);
@@ -38,14 +39,13 @@ export function cutOffMembers(change: Change): readonly Problem[] {
       return task.serviceId === old.id && reachesOne(networks) && !reachesOne(serviceNetworks(next.spec));
     });
     if (!isCutOff) return [];
-    const isCertain = hasHealthCheck(next.spec?.task);
-    const outcome = isCertain
-      ? 'so it could not get healthy, and the update would never end'
+    const outcome = hasHealthCheck(next.spec?.task)
+      ? 'so the update never ends if its health check needs them'
       : 'until they have moved too';
     const text =
       `an updated member of ${memberOf(next)} would share no network with those that wait for it, ${outcome}: ` +
       'first give the members both the old and the new network, and remove the old one when that update is over';
-    return { service: name, text, isCertain };
+    return { service: name, text };
   });
 }
 
