@@ -74,6 +74,49 @@ describe('the findings of a service', () => {
     expect(await after(170)).toEqual([expect.stringContaining('web runs 1 of 2 tasks: no suitable node')]);
   });
 
+  it('count a task on a silent node as unknown, until that node reports its end', async () => {
+    const { cluster, run, service, after } = await swarm();
+    const worker = cluster.addWorker();
+    await cluster.step(5_000);
+    await service('create --name db --image sound --constraint node.role==worker');
+    await service('create --name web --image sound --replicas 2 --replicas-max-per-node 1');
+    await after(5);
+    cluster.crash(worker, 'machine');
+    expect(await after(120)).toEqual([
+      expect.stringContaining('db may be down: '),
+      expect.stringContaining('node w2 is down: '),
+      expect.stringContaining('web runs 1 of 2 tasks, and perhaps 1 more: '),
+    ]);
+    await run(`node pause ${worker.name}`);
+    cluster.start(worker);
+    expect(await after(30)).toEqual([
+      expect.stringContaining('db does not run: '),
+      expect.stringContaining('web runs 1 of 2 tasks: '),
+    ]);
+  });
+
+  it('date an outage from its start, and not from an earlier problem of the service', async () => {
+    const { cluster, service, after, findings } = await swarm();
+    const worker = cluster.addWorker();
+    await cluster.step(5_000);
+    await service('create --name web --image sound --constraint node.role==worker');
+    await after(5);
+    await service('update web --image missing --update-order start-first --update-on-failure rollback');
+    expect(await after(100)).toEqual([expect.stringContaining('rolled back')]);
+    const crashMs = cluster.clock.nowMs();
+    cluster.crash(worker, 'machine');
+    await after(60);
+    const outage = (await findings()).find(({ code }) => code === 'service-down');
+    expect(outage?.sinceMs).toBeGreaterThanOrEqual(crashMs);
+  });
+
+  it('do not blame the service for an exit code that reboots cause too', async () => {
+    const { service, after, findings } = await swarm();
+    await service('create --name web --image cut');
+    expect(await after(170)).toEqual([expect.stringMatching(/exit code 255; .* restart of the node or its engine$/)]);
+    expect((await findings())[0]?.action).toBe('unless one was restarted, see swarmctl service logs web');
+  });
+
   it('name the update that stopped a service, and the way back', async () => {
     const { service, after, findings } = await swarm();
     await service('create --name web --image sound');
@@ -192,7 +235,7 @@ describe('the list of findings', () => {
     expect(await after(70)).toEqual([]);
     await cluster.stop(worker);
     expect(await after(40)).toEqual([
-      expect.stringContaining('critical: db does not run: no suitable node'),
+      expect.stringContaining('critical: db may be down: no suitable node'),
       'warning: node w2 is down: 1 of its 2 tasks runs elsewhere',
     ]);
   });

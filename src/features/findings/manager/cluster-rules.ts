@@ -90,7 +90,7 @@ export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): re
       what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
       why: whereTasksWent(tx, node),
       ...remedy(
-        'check that its daemon runs and reaches its engine and a manager',
+        'check that its daemon runs, has disk space, and reaches its engine and a manager',
         leader &&
           node.managerStatus === undefined &&
           remedy(

@@ -34,19 +34,24 @@ export function superseded(earlier: readonly Finding[], later: readonly Finding[
  * The worst first, then the oldest, but no consequence before its cause. A finding that continues keeps its start time.
  */
 export function listed(found: readonly Finding[], before: readonly Finding[]): readonly Finding[] {
-  const known = new Map(before.map(({ id, sinceMs }) => [id, sinceMs]));
+  const known = new Map(before.map((finding) => [problemKey(finding), finding.sinceMs]));
   const ids = new Set(found.map(({ id }) => id));
   const all = found.map(({ causeId, ...finding }) => ({
     ...finding,
     // A manager stops answering some seconds before its node counts as down.
     ...(causeId !== undefined && ids.has(causeId) && { causeId }),
-    sinceMs: known.get(finding.id) ?? Math.floor(finding.sinceMs),
+    sinceMs: known.get(problemKey(finding)) ?? Math.floor(finding.sinceMs),
   }));
   const starts = new Map(all.map(({ id, sinceMs }) => [id, sinceMs]));
   const placeOf = ({ sinceMs, follows = [] }: Finding): number =>
     follows.reduce((ms, id) => Math.max(ms, starts.get(id) ?? ms), sinceMs);
   const depthOf = ({ follows = [] }: Finding): number => follows.length;
   return all.sort((a, b) => worseFirst(a, b) || placeOf(a) - placeOf(b) || depthOf(a) - depthOf(b));
+}
+
+/** A service's problems share one id, but each has its own start: an outage is not as old as an earlier failed update. */
+function problemKey({ id, code, serviceId }: Finding): string {
+  return serviceId === undefined ? id : `${id} ${code}`;
 }
 
 /** Previews are expected to break. So their findings are never critical, and follow the others of their severity. */

@@ -1,4 +1,5 @@
 import {
+  containerStatusOf,
   createdMs,
   hasEnded,
   hasFailed,
@@ -56,7 +57,7 @@ import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/mode
 import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
 import { rollbackRemedy } from './member-rules.js';
 import { preparationCause, usedAttemptsCause } from './replica-waits.js';
-import { isNeeded, isRecent, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
+import { isNeeded, isRecent, mayStillRun, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
@@ -67,6 +68,8 @@ const START_MS = 120_000;
 /** This many failures within this time are a problem, even if all tasks run now. */
 const FAILURES = 3;
 const FAILURES_WITHIN_MS = 15 * 60_000;
+/** The engine gives this exit code to the containers that it finds dead at its start. A program may use it too. */
+const INTERRUPTED_EXIT_CODE = 255;
 
 /** A finding without the fields that come from its service. Its severity is `warning` by default. */
 type Problem = Omit<Finding, 'id' | 'subject' | 'severity'> & Partial<Pick<Finding, 'severity'>>;
@@ -182,9 +185,13 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     ...withWait(withUpdate(withReplica(causeIn(task, facts), idle, facts), facts), facts),
     ...(causeId !== undefined && { causeId }),
   };
-  return isDown
-    ? { ...cause, severity: 'critical', code: 'service-down', what: `${name} does not run` }
-    : { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks` };
+  const unknown = idle.filter((replica) => replica?.tasks.some((one) => mayStillRun(one, facts))).length;
+  if (isDown) {
+    const what = unknown > 0 ? `${name} may be down` : `${name} does not run`;
+    return { ...cause, severity: 'critical', code: 'service-down', what };
+  }
+  const perhaps = unknown > 0 ? `, and perhaps ${unknown} more` : '';
+  return { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks${perhaps}` };
 }
 
 /**
@@ -241,7 +248,18 @@ function failing(facts: ServiceFacts): Problem | undefined {
   if (nowMs - lastMs >= Math.max(THRESHOLDS.finding.recentMs, lastMs - statusMs(first))) return undefined;
   const name = nameOf(service);
   const what = `tasks of ${name} keep failing`;
-  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(causeIn(failures[0], facts), facts) };
+  return { code: 'service-failing', what, sinceMs: statusMs(first), ...withWait(failureCause(all[0], facts), facts) };
+}
+
+/** Does not blame the service for a failure that a reboot would explain as well. */
+function failureCause(task: Task | undefined, facts: ServiceFacts): Cause {
+  const cause = causeIn(task, facts);
+  if (task === undefined || containerStatusOf(task)?.exitCode !== INTERRUPTED_EXIT_CODE) return cause;
+  return {
+    ...cause,
+    why: joinReasons(cause.why, 'Docker also reports that code after a restart of the node or its engine'),
+    ...remedy('unless one was restarted, see', argv`swarmctl service logs ${nameOf(facts.service)}`),
+  };
 }
 
 /** The tasks of a slot since another version last ran there. Earlier failures of a redeployed version do not count. */

@@ -90,6 +90,12 @@ function serves(task: Task, { ends }: Replica, { tx, nowMs }: ServiceFacts): boo
   return crashes.length < THRESHOLDS.finding.ends;
 }
 
+/** Whether the task was running when its node fell silent. The managers cannot know whether it still does. */
+export function mayStillRun(task: Task, { tx }: ServiceFacts): boolean {
+  const node = tx.get('node', task.nodeId);
+  return taskState(task) === TaskState.RUNNING && node !== undefined && node.status?.state !== NodeStatus_State.READY;
+}
+
 export function isRecent(end: Task, nowMs: number): boolean {
   return nowMs - statusMs(end) < THRESHOLDS.finding.recentMs;
 }

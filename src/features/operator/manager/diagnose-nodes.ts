@@ -16,7 +16,7 @@ export function diagnoseNodes({ self }: ExamineResponse): readonly Diagnosis[] {
       why: 'nothing is scheduled there, and what ran there is replaced elsewhere',
       ...remedy(
         argv`swarmctl node ls`,
-        'on the node: check that its daemon runs and reaches its engine and a manager',
+        'on the node: check that its daemon runs, has disk space, and reaches its engine and a manager',
         'for one that is gone:',
         argv`swarmctl node rm --force NODE`,
       ),
