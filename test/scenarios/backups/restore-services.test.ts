@@ -25,6 +25,31 @@ it('backs up and tests all volumes of a service, and says when a restore takes o
   expect([swarm.found('shop_pg'), swarm.found('shop_uploads')]).toEqual([filesOf('a1'), filesOf('b1')]);
 });
 
+it('offers no undo of a volume whose earlier files were pruned', async () => {
+  const swarm = await withTwoVolumes();
+  await swarm.succeed('data restore shop_uploads shop_pg --snapshot a1 --yes');
+  const undo = 'data restore shop_uploads --undo';
+  expect((await swarm.run(undo)).err).toContain('for all, run swarmctl data restore shop_pg shop_uploads --undo');
+  const [aside] = /shop_pg\.swarmkit-old-[\d-]+/.exec((await swarm.succeed('data ls --old')).out) ?? [];
+  await swarm.succeed(`data prune ${aside} --yes`);
+  const { err } = await swarm.run(undo);
+  expect(err).toContain('the earlier files of shop_pg were removed');
+  expect(err).not.toContain('for all');
+});
+
+it('advises a move that works although the node has old copies', async () => {
+  const swarm = await withTwoVolumes();
+  await swarm.succeed('data move shop_pg --to w2 --replace');
+  await swarm.succeed('data restore shop_uploads --yes');
+  await swarm.succeed('data move shop_pg --to w3 --replace');
+  const both = await swarm.run('data restore shop_uploads shop_pg --undo --yes');
+  expect(both.err).toContain('no restore has replaced files of volume shop_pg');
+  const undo = 'data restore shop_uploads --undo --yes';
+  const [, move = ''] = /first run swarmctl (.*)/.exec((await swarm.run(undo)).err) ?? [];
+  await swarm.succeed(move);
+  await swarm.succeed(undo);
+});
+
 it('restores the volumes of one database only together, and only from one instant', async () => {
   const swarm = await withTwoVolumes('needs:/uploads/wal');
   for (const volume of ['shop_pg', 'shop_uploads']) {

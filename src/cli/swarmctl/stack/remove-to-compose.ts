@@ -7,11 +7,12 @@ import {
   type FinishHandbackResponse,
   type HandbackPlan,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { Code, commandLine, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { startLine } from '../../../features/adoption/client/compose-start.js';
 import { confirm } from '../confirm.js';
 import { moveAndShow } from '../nouns/data-move.js';
 import type { Session } from '../session.js';
+import { moveCommand } from '../../../features/data/model/move-command.js';
 import { removeAndShow, removeKeepingData, wayBack } from './remove.js';
 
 /** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
@@ -74,7 +75,7 @@ async function checkedPlan({ handbacks, stream }: Session, stack: string): Promi
   if (plan.refusals.length > 0) throw refusal(`nothing was removed: ${plan.refusals.join('; ')}`);
   const replaces = plan.moves.flatMap(({ replaced }) => replaced);
   if (plan.setsCopiesAside || replaces.length === 0) return plan;
-  const move = commandLine(argv`swarmctl data move ${replaces} --to ${plan.hostname} --replace`);
+  const move = commandLine(moveCommand(replaces, plan.hostname, replaces));
   throw needsNewerLeader(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
 }
 

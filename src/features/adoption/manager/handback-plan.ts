@@ -24,7 +24,9 @@ import {
   isMoving,
   localVolumesOf,
   mountsVolume,
+  moveCommand,
   relabelingName,
+  replaceableOn,
   replacementRefusal,
   servicesOf,
   volumeUsers,
@@ -175,7 +177,7 @@ function locationRefusals(
     return [`the node of volume ${lost.volume} was removed: restore a backup, or run ${assign}`];
   }
   if (location.nodeId !== '') return [];
-  const move = commandLine(argv`swarmctl data move ${records.map(({ volume }) => volume)} --to NODE`);
+  const move = commandLine(moveCommand(records.map(({ volume }) => volume)));
   // A move brings no two members of a replicated group onto one node.
   const hasMembers = records.some(({ volume }) => fellowVolumes(tx, volume).length > 0);
   const steps = hasMembers ? `${commandLine(argv`swarmctl stack rm ${data.stack}`)}, and then ${move}` : move;
@@ -190,15 +192,16 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   if ((checkOf(record)?.trouble ?? VolumeTrouble.NONE) !== VolumeTrouble.NONE)
     return `volume ${volume} does not have the recorded files: swarmctl cluster doctor says what to do`;
   if (nodeId === '' || record.nodeId === nodeId) return undefined;
-  const move = commandLine(argv`swarmctl data move ${volume} --to ${node}`);
+  const move = commandLine(moveCommand([volume], node, replaceableOn(tx.get('node', nodeId), [record])));
+  const replacement = commandLine(moveCommand([volume], node, [volume]));
   if (sharedWith !== undefined)
     return `service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`;
   const copy = copies.get(nodeId);
   if (copy === undefined) return undefined;
   if (!record.earlierNodeIds.includes(nodeId))
-    return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${move} --replace`;
+    return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`;
   if (copy.hasDriver || runsRelease014OrLater(tx, nodeId)) return undefined;
-  return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${move} --replace`;
+  return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${replacement}`;
 }
 
 /**

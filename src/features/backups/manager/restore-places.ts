@@ -23,7 +23,9 @@ import {
   dataRecords,
   homeName,
   mountsVolume,
+  moveCommand,
   nodeTrouble,
+  replaceableOn,
   scratchName,
   volumeUsers,
 } from '../../data/model/index.js';
@@ -114,10 +116,14 @@ export function placeApart(tx: ReadTransaction, volumes: readonly string[], plan
  */
 export function placeReturns(tx: ReadTransaction, volumes: readonly string[], plan: Planning): RestoredVolume[] {
   const placed = new Map<string, RestoredVolume>();
-  for (const first of volumes) {
-    const { replaced } = dataRecord(tx, first) ?? {};
-    if (replaced === undefined) throw refusal(`no restore has replaced files of volume ${first}: see swarmctl data ls`);
-    const { nodeId, hostname } = replaced;
+  // A volume with nothing to undo is refused first, because no remedy for another volume would help then.
+  const returns = volumes.map((volume) => {
+    const { replaced } = dataRecord(tx, volume) ?? {};
+    if (replaced === undefined)
+      throw refusal(`no restore has replaced files of volume ${volume}: see swarmctl data ls`);
+    return { first: volume, nodeId: replaced.nodeId, hostname: replaced.hostname };
+  });
+  for (const { first, nodeId, hostname } of returns) {
     const trouble = nodeTrouble(tx.get('node', nodeId));
     if (trouble !== undefined) {
       const remedy =
@@ -261,7 +267,8 @@ function separationRefusal(
 ): SwarmError {
   const names = left.map((record) => record.volume);
   const to = nodeName(tx, nodeId);
-  const move = commandLine(argv`swarmctl data move ${volume} --to ${to}`);
+  const moving = whatMovesWith(tx, [volume]).flatMap((one) => dataRecord(tx, one) ?? []);
+  const move = commandLine(moveCommand([volume], to, replaceableOn(tx.get('node', nodeId), moving)));
   return refusal(
     `${volume} is used together with ${listOf(names, Infinity)}, which would not be on ${to}: first run ${move}`,
   );

@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal, type SwarmError } from '../../../base/index.js';
 import type { Store } from '../../../store/index.js';
-import { dataRecord } from '../../data/model/index.js';
+import { areReplacedFilesDeleted, dataRecord } from '../../data/model/index.js';
 import { databaseParts } from '../model/database-parts.js';
 import { serverOf, type DatabaseServer } from '../model/database-server.js';
 import { shortId, type Snapshot } from '../model/index.js';
@@ -196,15 +196,21 @@ export class ServiceSnapshots {
     const left = all.filter((name) => !this.#volumes.has(name));
     const service = `service ${nameOf(server.service)}`;
     if (left.length > 0) {
-      return [
-        warningNotice(
-          `this restores only a part of ${service}, which keeps the current files of ${listOf(left, Infinity)}: for all, run ${this.#commandFor(all)}`,
-        ),
-      ];
+      const part = `this restores only a part of ${service}, which keeps the current files of ${listOf(left, Infinity)}`;
+      const pruned = mode === RestoreMode.UNDO ? left.filter((name) => this.#isUndoPruned(name)) : [];
+      const rest =
+        pruned.length > 0
+          ? `the earlier files of ${listOf(pruned, Infinity)} were removed`
+          : `for all, run ${this.#commandFor(all)}`;
+      return [warningNotice(`${part}: ${rest}`)];
     }
     const snapshots = all.flatMap((name) => this.#volumes.get(name)?.snapshot ?? []);
     const instants = new Set(snapshots.map(({ kind, together, id }) => (kind === 'files' && together) || id));
     return instants.size > 1 ? [noteNotice(`the snapshots for ${service} do not show the same instant`)] : [];
+  }
+
+  #isUndoPruned(volume: string): boolean {
+    return this.deps.store.view((tx) => areReplacedFilesDeleted(dataRecord(tx, volume)));
   }
 
   /** The other volumes of the service that the volume's last restore has replaced too. */

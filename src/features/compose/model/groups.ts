@@ -8,9 +8,10 @@ import {
   type DataRecord,
   type Node,
 } from '../../../api/index.js';
-import { argv, commandLine, compareTexts, listOf } from '../../../base/index.js';
+import { commandLine, compareTexts, listOf } from '../../../base/index.js';
 import { GROUP_LABEL } from '../../../specs/labels.js';
 import { meetsNeeds, rightsNeeds } from '../../../specs/needs.js';
+import { moveCommand, replaceableOn } from '../../data/model/move-command.js';
 import { hasComposeDefaults } from './defaults.js';
 import { pinToDownNode, reportDownNodePin } from './down-node.js';
 import { hostDependencyConstraints, hostPortConstraints } from './host-dependencies.js';
@@ -311,7 +312,8 @@ function checkOneNode(
     held === undefined
       ? `${narrowestService} may run only on ${nodeNames(allowed)}`
       : `${held.volume} is on ${nodeName(target)}`;
-  const move = commandLine(argv`swarmctl data move ${elsewhere.map(({ volume }) => volume)} --to ${nodeName(target)}`);
+  const volumes = elsewhere.map(({ volume }) => volume);
+  const move = commandLine(moveCommand(volumes, nodeName(target), replaceableOn(target, elsewhere)));
   const text = `${requirement}, but volume ${elsewhere[0].volume} is on ${deployTarget.hostnames.get(elsewhere[0].nodeId)}, and ${reason}`;
   remarks.refuse(`services.${narrowestService ?? group.namedServices[0]?.name}`, `${text}: first run ${move}`);
 }

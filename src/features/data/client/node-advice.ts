@@ -8,7 +8,7 @@ import {
   type MemberAdvice,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { DATA_LABEL, lossOf, nodeTrouble } from '../model/index.js';
+import { DATA_LABEL, lossOf, moveCommand, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
 /** Lines about a node's volumes, and then what the user can do. */
@@ -29,7 +29,7 @@ export function drainAdvice(volumes: NodeVolumes, members: MemberAdvice | undefi
   const all = [...unrecordedLines(volumes), ...lines];
   if (members !== undefined) return withMembers(all, members, `${name} keeps ${listOf(members.volumes, Infinity)}`);
   const remedies = [
-    { text: 'to run elsewhere', command: moveCommand(recorded) },
+    { text: 'to run elsewhere', command: moveLine(recorded) },
     { text: 'to run there again', command: commandLine(argv`swarmctl node activate ${name}`) },
   ];
   return { lines: all, remedies: recorded.length > 0 ? remedies : [] };
@@ -45,7 +45,7 @@ export function refusedRemovalAdvice({ node, recorded }: NodeVolumes, members: M
   const loss = `warning: a removal of ${name} would take the files of ${listOf(recorded.map(withServices), Infinity)} out of the swarm`;
   if (members !== undefined) return { lines: [loss], remedies: remediesOf(members) };
   const first = nodeTrouble(node) === 'down' ? 'bring it back, and run' : 'run';
-  return { lines: [`${loss}: first ${first} ${moveCommand(recorded)}`], remedies: [] };
+  return { lines: [`${loss}: first ${first} ${moveLine(recorded)}`], remedies: [] };
 }
 
 /**
@@ -114,6 +114,6 @@ function withServices({ name, services }: DataVolume): string {
   return services.length === 0 ? name : `${name} (${listOf(services)})`;
 }
 
-function moveCommand(volumes: readonly DataVolume[]): string {
-  return commandLine(argv`swarmctl data move ${volumes.map(({ name }) => name)} --to NODE`);
+function moveLine(volumes: readonly DataVolume[]): string {
+  return commandLine(moveCommand(volumes.map(({ name }) => name)));
 }

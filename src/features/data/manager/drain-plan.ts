@@ -17,11 +17,19 @@ import {
   type VolumeMove,
   type VolumeReport,
 } from '../../../api/index.js';
-import { argv, commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
+import { commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { dataRecords, isMoving, isOfRemovedSlot, mountsVolume, nodeTrouble, servicesOf } from '../model/index.js';
+import {
+  dataRecords,
+  isMoving,
+  isOfRemovedSlot,
+  mountsVolume,
+  moveCommand,
+  nodeTrouble,
+  servicesOf,
+} from '../model/index.js';
 import type { VolumeLocks } from './volume-locks.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkImages } from './move-images.js';
@@ -275,7 +283,7 @@ function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): 
     (other) => !volumes.includes(other) && isDeclaredAs(tx, other, 'bound'),
   );
   if (bound === undefined) return;
-  const command = commandLine(argv`swarmctl data move ${[...volumes]} --to NODE`);
+  const command = commandLine(moveCommand([...volumes]));
   throw refusal(`volume ${bound} is a directory of the host: copy it to another node yourself, then run ${command}`);
 }
 

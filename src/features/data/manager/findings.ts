@@ -33,6 +33,7 @@ import {
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
+  moveCommand,
   nodesUsing,
   nodeTrouble,
   OVERLAP_REMEDY,
@@ -330,11 +331,7 @@ function strandedFindings(
       what: `${home} is ${trouble}, and has ${volumes.length === 1 ? 'volume' : 'the volumes'} ${listOf(volumes)}`,
       why: isNeeded ? 'no task that needs those files can run elsewhere' : 'no service currently uses those files',
       ...(trouble === 'drained'
-        ? remedy(
-            argv`swarmctl node activate ${home}`,
-            'or before you remove the node:',
-            argv`swarmctl data move ${volumes} --to NODE`,
-          )
+        ? remedy(argv`swarmctl node activate ${home}`, 'or before you remove the node:', moveCommand(volumes))
         : remedy(`bring ${home} back`, 'if it is lost, see the last backups:', argv`swarmctl data ls`)),
       ...(membersOn(tx, nodeId).some((member) => member.volumes.length > 0) && remedyForNode(tx, nodeId, backupOf)),
       sinceMs: nowMs,

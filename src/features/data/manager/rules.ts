@@ -30,6 +30,7 @@ import {
   isVolumeName,
   keepsImageVolumes,
   localVolumesOf,
+  moveCommand,
   moveTarget,
   nodeTrouble,
   servicesOf,
@@ -207,7 +208,7 @@ export function checkReplacement(
   throw new SwarmError(
     Code.ALREADY_EXISTS,
     `${to} has ${existing.join(' and ')} already. To put the current files in their place: ` +
-      commandLine(argv`swarmctl data move ${[...new Set([...volumes, ...existing])]} --to ${to} --replace`),
+      commandLine(moveCommand(volumes, to, existing)),
   );
 }
 

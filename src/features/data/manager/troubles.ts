@@ -19,6 +19,7 @@ import {
   homeName,
   isLatestDirectory,
   isNodeLost,
+  moveCommand,
   needsCopyOnEachNode,
   nodeTrouble,
   rejoinedAs,
@@ -220,11 +221,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   const home = homeName(record, node);
   if (node !== undefined && (trouble === 'drained' || trouble === 'paused')) {
     if (membersTiedTo(tx, [record.volume]).length > 0) return remedyForNode(tx, node.id, backupOf);
-    return remedy(
-      argv`swarmctl node activate ${home}`,
-      'or move the data elsewhere:',
-      argv`swarmctl data move ${record.volume} --to NODE`,
-    );
+    return remedy(argv`swarmctl node activate ${home}`, 'or move the data elsewhere:', moveCommand([record.volume]));
   }
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;

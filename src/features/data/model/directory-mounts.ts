@@ -20,6 +20,7 @@ import { dataRecord } from './data-records.js';
 import { cleanPath } from './databases.js';
 import { volumeStorage } from './local-volumes.js';
 import type { VolumeInstance } from './seen-volumes.js';
+import { moveCommand } from './move-command.js';
 
 /** Paths that services mount to reach their node's kernel, engine or clock, often without `:ro`. They hold no data. */
 const SYSTEM_PATHS = [
@@ -113,7 +114,7 @@ export function replacementRefusal(
   const remedy =
     user.volume === undefined
       ? 'give it another directory'
-      : `take its files elsewhere with ${commandLine(argv`swarmctl data move ${user.volume} --to NODE`)}`;
+      : `take its files elsewhere with ${commandLine(moveCommand([user.volume]))}`;
   return (
     `service ${nameOf(user)} mounts ${user.directory} on ${node.description?.hostname ?? nodeId}, and would lose its ` +
     `files: first ${remedy}, or run ${commandLine(argv`swarmctl stack rm ${user.stack}`)}`

@@ -38,6 +38,12 @@ export function undoPlaceOf({ replaced }: DataRecord): CopyPlace | undefined {
   return replaced && { nodeId: replaced.nodeId, name: replaced.volume };
 }
 
+/** Whether the swarm has deleted the files that an undo of the volume's last restore would bring back. */
+export function areReplacedFilesDeleted(record: DataRecord | undefined): boolean {
+  const place = record && undoPlaceOf(record);
+  return place !== undefined && record?.formerCopies.some((one) => isAt(one, place) && one.isDeleted) === true;
+}
+
 /** The former copies, newest first. Releases before 0.15.0 remembered only the one that the last restore replaced. */
 export function formerCopiesOf(record: DataRecord): readonly FormerCopy[] {
   const { formerCopies, replaced } = record;

@@ -14,6 +14,7 @@ export * from './kept-volumes.js';
 export * from './labels.js';
 export * from './last-use.js';
 export * from './local-volumes.js';
+export * from './move-command.js';
 export * from './old-copies.js';
 export * from './programs.js';
 export * from './restore-volumes.js';

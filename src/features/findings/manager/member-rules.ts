@@ -14,7 +14,7 @@ import { memberInTheWay } from '../../../specs/member-waits.js';
 import { fellowMembers, memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { additionRemedy } from '../../data/manager/index.js';
-import { dataOfTask } from '../../data/model/index.js';
+import { dataOfTask, moveCommand, replaceableOn } from '../../data/model/index.js';
 import { freeNodes } from '../../data/model/member-nodes.js';
 import { ownWayBack, wayBackOf } from '../../deployments/manager/way-back.js';
 
@@ -30,16 +30,16 @@ export function memberFindings(tx: ReadTransaction): readonly Finding[] {
     const last = onSameNode.toSorted((a, b) => statusMs(a.task) - statusMs(b.task)).at(-1);
     const node = last && tx.get('node', last.task.nodeId);
     if (last === undefined || node === undefined) return [];
-    const [record] = dataOfTask(tx, last.task);
+    const records = dataOfTask(tx, last.task);
+    const [record] = records;
     const [free] = freeNodes(tx, last.service);
     const target = free === undefined ? 'NODE' : nodeArgument(free, tx.find('node', by.all()));
     // A move is refused while the group needs the member. A restart waits.
     const objection = record && objectionTo({ stops: [last] }, members);
-    const hasOldCopy = free !== undefined && record?.earlierNodeIds.includes(free.id) === true;
     const separation =
       record === undefined
         ? argv`swarmctl service restart ${nameOf(last.service)}`
-        : argv`swarmctl data move ${record.volume} --to ${target} ${hasOldCopy ? ['--replace'] : []}`;
+        : moveCommand([record.volume], target, replaceableOn(free, records));
     return [
       {
         id: `members:${key}`,

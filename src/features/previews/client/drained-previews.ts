@@ -1,11 +1,12 @@
 import { shownNodeName, type DataVolume, type Node } from '../../../api/index.js';
-import { argv, commandLine, listOf } from '../../../base/index.js';
+import { commandLine, listOf } from '../../../base/index.js';
 import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { previewsAmong, previewWords } from '../../../specs/preview-tasks.js';
 import type { Connection } from '../../connection.js';
 import { volumesOn, type NodeVolumes } from '../../data/client/node-volumes.js';
 import { leaderLacks } from '../../leader-abilities.js';
 import { prefixOf } from '../model/records.js';
+import { moveCommand } from '../../data/model/move-command.js';
 import { readPreviews } from './previews.js';
 
 /** What previews have on a node. A safe drain waits for none of it. */
@@ -52,8 +53,6 @@ export function previewsAdvice(node: Node, { names, volumes }: DrainedPreviews) 
   if (volumes.length === 0) return { text: stops, remedies: [] };
   return {
     text: `${stops}\nnote: the data in ${listOf(volumes)} stay on ${name}, so their services wait until it is active again`,
-    remedies: [
-      { text: 'to run those elsewhere', command: commandLine(argv`swarmctl data move ${[...volumes]} --to NODE`) },
-    ],
+    remedies: [{ text: 'to run those elsewhere', command: commandLine(moveCommand([...volumes])) }],
   };
 }

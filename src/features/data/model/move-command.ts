@@ -1,0 +1,29 @@
+// Builds the `swarmctl data move` that messages advise.
+import type { DataRecord, Node } from '../../../api/index.js';
+import { argv, type Argv } from '../../../base/index.js';
+import { hasAbility, SINCE_0_15 } from '../../../specs/abilities.js';
+import { formerCopiesOf, isAt } from './former-copies.js';
+
+/**
+ * @param to the node's name. Without one, the user has to choose a node.
+ * @param replaced the volumes of which that node has a copy. `--replace` applies only to volumes that are named.
+ */
+export function moveCommand(volumes: readonly string[], to = 'NODE', replaced: readonly string[] = []): Argv {
+  const names = [...new Set([...volumes, ...replaced])];
+  return replaced.length === 0
+    ? argv`swarmctl data move ${names} --to ${to}`
+    : argv`swarmctl data move ${names} --to ${to} --replace`;
+}
+
+/**
+ * The volumes that have left a copy on the node, and for which `--replace` can be advised without a look at that copy.
+ * An older swarmd may delete files that no other copy has, so it gets no such advice.
+ */
+export function replaceableOn(node: Node | undefined, records: readonly DataRecord[]): readonly string[] {
+  if (node === undefined || !hasAbility(node, SINCE_0_15)) return [];
+  const hasOldCopy = (record: DataRecord): boolean => {
+    const former = formerCopiesOf(record).find((copy) => isAt(copy, { nodeId: node.id, name: record.volume }));
+    return former === undefined ? record.earlierNodeIds.includes(node.id) : !former.isDeleted;
+  };
+  return records.filter(hasOldCopy).map(({ volume }) => volume);
+}
