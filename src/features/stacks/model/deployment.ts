@@ -107,6 +107,7 @@ export function standingOf(service: DeployedService, { isBrief }: { readonly isB
   }
   if (running === 0 && state === HELD_BACK) return { text: 'keeps its old version', isDown: false };
   if (running === 0 && runningOld >= wanted) return { text: `runs its old version${next}`, isDown: false };
-  const tasks = `${counted(running, 'task')} of the new version and ${runningOld} of the old one`;
+  // A task that runs is ready once it has passed a health check, or has lasted some seconds.
+  const tasks = `${counted(running, 'ready task')} of the new version and ${runningOld} of the old one`;
   return { text: `has ${tasks}, and needs ${wanted}${next}`, isDown: false };
 }
