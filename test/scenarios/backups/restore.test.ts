@@ -92,7 +92,7 @@ describe('a restore on the node of the volume', () => {
       'shop_pg --test --as new': 'cannot be used with --as',
       'shop_pg shop_uploads --snapshot aa': 'restore it on its own',
       'shop_uploads --node w3': 'used together with shop_cache',
-      'shop_pg --snapshot aa --node m1': 'shop_db cannot run there',
+      'shop_pg --snapshot aa --node m1': 'shop_db could not run on m1',
       '--stack shop --from live': '--from live: it has no snapshot',
     })) {
       const { code, err } = await swarm.run(`data restore ${command} --yes`);

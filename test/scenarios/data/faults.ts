@@ -1,14 +1,17 @@
 import assert from 'node:assert';
 
-import { dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
+import { dataRecord, dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
 import type { SimExecutor } from '../../../src/sim/index.js';
 import { acceptLoss, MOVE_MOMENTS } from '../careless/command-moves.js';
 import { volumesOf } from '../careless/project.js';
 import type { MoveOf } from '../careless/shell-user.js';
-import { otherNode } from '../careless/steps.js';
+import { activateLater, otherNode } from '../careless/steps.js';
 import type { CarelessUser, Move } from '../careless/user.js';
 import { NODES } from './rules.js';
 import type { SimStage } from './stage.js';
+
+/** Short enough to meet each step of a move. */
+const MOMENT_MS = 10;
 
 /** What the faults need of a simulated swarm. */
 export interface FaultyStage {
@@ -53,9 +56,30 @@ export function ownMovesOf(stage: SimStage): readonly Move[] {
         return user.disturb(user.start(line), MOVE_MOMENTS);
       },
     },
+    { name: 'closes the target of a move', covers: [], turn: 'alone', make: (user) => closeTarget(user, stage) },
     { name: 'assigns the volumes to the wrong node', covers: [], turn: 'alone', make: wrongAssignment },
     { name: 'restores the swarm from before a move', covers: [], turn: 'alone', make: (user) => restore(user, stage) },
   ];
+}
+
+/**
+ * The target of a move is paused. The server must run again before that is corrected, because the correction
+ * would also end the outage of a move that has switched to that node.
+ */
+async function closeTarget(user: CarelessUser, stage: SimStage): Promise<void> {
+  const target = otherNode(user);
+  const recordedNode = () =>
+    stage.world.store.view((tx) => tx.get('node', dataRecord(tx, user.volume)?.nodeId ?? '')?.description?.hostname);
+  const command = user.start(`data move ${volumesOf(user.project).join(' ')} --to ${target} --replace --detach`);
+  const moment = user.pick(MOVE_MOMENTS);
+  await stage.until(`the move to print ${moment}`, () => command.isOver || moment.test(command.text), MOMENT_MS);
+  activateLater(user, target);
+  await user.succeed(`node pause ${target}`);
+  const hadSwitched = recordedNode() === target;
+  await user.end(command);
+  if (hadSwitched) return;
+  assert.notEqual(recordedNode(), target, 'the move has switched to a node that takes no tasks');
+  await stage.until('the server to run again', () => stage.rules.servers().length > 0);
 }
 
 /** The tasks start on the wrong node's files. Assigning the volumes back brings all data back. */

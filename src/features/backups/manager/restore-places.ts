@@ -70,8 +70,6 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
     const left = leaving.filter((record) => !volumes.includes(record.volume) && !isNodeLost(tx, record.nodeId));
     if (left.length > 0) throw separationRefusal(tx, first, left, nodeId);
     const obstacles = leaving.length === 0 ? [] : plan.obstaclesOn(tx, nodeId, together);
-    const leavesLiveNode = leaving.some((record) => !isNodeLost(tx, record.nodeId));
-    if (leavesLiveNode && obstacles.length > 0) throw refusal(`--node ${nodeName(tx, nodeId)}: ${obstacles[0]}`);
     const arrival = `${first} goes to ${nodeName(tx, nodeId)}`;
     for (const obstacle of obstacles) {
       plan.notices.push(warningNotice(`${arrival}, and ${obstacle}: ${placementRemedy(tx, nodeId, together)}`));

@@ -93,6 +93,8 @@ export class RestorePlanner {
     if (placed.length > VOLUMES_MAX)
       throw refusal(`${placed.length} volumes are too many at once: name ${VOLUMES_MAX} at most`);
     deps.store.view((tx) => checkAlone(tx, create(RestoreSchema, { request, volumes: placed })));
+    const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
+    if (switches) deps.store.view((tx) => deps.replacer.checkTargets(tx, placed.map(placeOf)));
     const volumes: RestoredVolume[] = [];
     for (const restored of await this.#withSources(placed)) volumes.push(await this.#checked(restored));
     const [first] = volumes;
@@ -100,7 +102,6 @@ export class RestorePlanner {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
     const affected = volumes.filter((restored) => this.#changes(restored));
-    const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
     if (switches) deps.store.view((tx) => checkGroups(tx, request.mode, affected));
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);

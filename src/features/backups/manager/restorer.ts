@@ -306,6 +306,8 @@ export class Restorer implements Component {
       return this.#fail(restore, text);
     }
     if ((await replacer.stop(places.map(({ volume }) => volume))).length > 0) return;
+    const objection = await this.#objectionToSwap(restore, signal);
+    if (objection !== undefined) return this.#fail(restore, objection);
     const note = (tx: WriteTransaction, withAside: readonly string[]): void => {
       const volumes = restore.volumes.map((restored) => ({ ...restored, hasFiles: isKept(restored, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
@@ -318,6 +320,24 @@ export class Restorer implements Component {
     this.#unswapped.delete(restore.id);
     await replacer.replace(restore.id, arrivals, note, signal);
     this.deps.log.info({ volumes: places.map(({ volume }) => volume) }, 'restored volumes');
+  }
+
+  /**
+   * Why the services could not run on their new nodes, if the restore can still be given up. Once a node has begun to
+   * swap, only the end of the restore records where the files are, so it has to finish.
+   */
+  async #objectionToSwap(restore: Restore, signal: AbortSignal): Promise<string | undefined> {
+    const { store, replacer } = this.deps;
+    const places = restore.volumes.map(placeOf);
+    try {
+      store.view((tx) => replacer.checkTargets(tx, places));
+      return undefined;
+    } catch (error) {
+      // After an election, no node takes tasks until it has connected. The restore waits for that.
+      const isConnecting = restore.volumes.some((restored) => this.#troubleOf(restored) === 'not connected');
+      if (isBug(error) || isConnecting) throw error;
+      return (await replacer.hasBegunSwap(restore.id, places, signal)) ? undefined : errorText(error);
+    }
   }
 
   async #fail(restore: Restore, error: string, job?: { lines: readonly string[]; task: Task }): Promise<void> {

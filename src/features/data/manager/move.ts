@@ -22,7 +22,8 @@ import {
 } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
 import { hasAbility, SINCE_0_14, SINCE_0_15 } from '../../../specs/abilities.js';
-import { asideName, dataRecord, nodeTrouble, replacementLoss } from '../model/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { asideName, dataRecord, isNodeLost, nodeTrouble, replacementLoss } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -30,7 +31,14 @@ import { LiveCopy, needsAnotherPass } from './live-copy.js';
 import { canCopyLive, checkReadiness, type CopyPair } from './readiness.js';
 import { recordWhileCopying, recordAfterSettling, recordAfterSwitch, writeRecords } from './records.js';
 import { RemoteVolume, type ReportProgress } from './remote-volume.js';
-import { checkSourceAndTarget, checkReplacement, jobUsing, planMove, withCompanions } from './rules.js';
+import {
+  checkSourceAndTarget,
+  checkReplacement,
+  checkServicesCanRun,
+  jobUsing,
+  planMove,
+  withCompanions,
+} from './rules.js';
 import { StallWatch } from './stall-watch.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
@@ -94,11 +102,19 @@ export class Move {
     this.#warnOfDeletion(existing, targetName);
     if (existing.length > 0) await this.#judgeReplaced(existing);
     const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
-    await this.#copy(pairs).catch(rethrowWith(`The move is abandoned, and the data stay on ${sources}`));
+    const abandoned = rethrowWith(`The move is abandoned, and the data stay on ${sources}`);
+    await this.#copy(pairs).catch(abandoned);
     this.signal.throwIfAborted();
     const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
       (record) => recordAfterSwitch(record, this.#id, asideName(record.volume, this.#beganMs), this.deps.clock.nowMs()),
+      (tx) => {
+        try {
+          this.#checkSwitch(tx);
+        } catch (error) {
+          abandoned(error);
+        }
+      },
     );
     const asides: string[] = [];
     for (const record of arriving) {
@@ -127,6 +143,15 @@ export class Move {
     if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
     checkSourceAndTarget(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, source, target };
+  }
+
+  /**
+   * Refuses the switch if the services can no longer run on the target. If a source has been lost since the copy, the
+   * switch is made all the same, because the target has the only files within reach.
+   */
+  #checkSwitch(tx: ReadTransaction): void {
+    if (this.records.some(({ nodeId }) => isNodeLost(tx, nodeId))) return;
+    checkServicesCanRun(tx, { volumes: this.#volumes, nodeId: this.request.nodeId }, this.deps.obstacleOn);
   }
 
   #warnOfDirectories(to: string): void {
@@ -302,10 +327,12 @@ export class Move {
   /**
    * Changes the records of all moved volumes in one transaction. It fails unless `isOwn` confirms that each record
    * still belongs to this move, because users can remove and overwrite the resources that hold the records.
+   * @param check runs in that transaction, and throws to prevent the change.
    */
   async #changeRecords(
     isOwn: (record: DataRecord) => boolean,
     change: (record: DataRecord) => DataRecord,
+    check?: (tx: ReadTransaction) => void,
   ): Promise<readonly DataRecord[]> {
     let changed: readonly DataRecord[] = [];
     await this.deps.store.batch((batch) => {
@@ -314,6 +341,7 @@ export class Move {
         .filter(isOwn)
         .map(change);
       if (changed.length < this.#volumes.length) throw changedMeanwhile();
+      if (check !== undefined) batch.update(check);
       writeRecords(batch, changed, this.deps);
     });
     return changed;

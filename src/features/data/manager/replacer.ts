@@ -47,7 +47,7 @@ import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingChangedError, checkNoStrayTask, nodeName, obstaclesOn } from './rules.js';
+import { beingChangedError, checkNoStrayTask, checkServicesCanRun, nodeName, obstaclesOn } from './rules.js';
 import { evict, liveTasksOf } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
@@ -124,6 +124,26 @@ export class Replacer {
   }
 
   /**
+   * Refuses to take a volume from a node that is up to a node on which its services could not run. A volume whose node
+   * is lost goes there all the same, because its services cannot run where it is either.
+   */
+  checkTargets(tx: ReadTransaction, replacements: readonly Replacement[]): void {
+    const leaving = replacements.filter((one) => leavesHome(one) && !isNodeLost(tx, one.homeId));
+    for (const { volume, nodeId } of leaving) {
+      checkServicesCanRun(tx, { volumes: [volume], nodeId }, this.deps.obstacleOn);
+    }
+  }
+
+  /** Whether a node has begun to swap files for the restore. Each step of a swap stamps the volume with its id. */
+  async hasBegunSwap(restoreId: string, replacements: readonly Replacement[], signal: AbortSignal): Promise<boolean> {
+    for (const { volume, nodeId } of replacements) {
+      const sight = await this.on(nodeId, volume, signal).stampIfAble();
+      if (sight?.stamp?.id.startsWith(restoreId) === true) return true;
+    }
+    return false;
+  }
+
+  /**
    * Checks for anything that would make the replacement fail, while the tasks still run. Returns the node's report on
    * the volume.
    */
@@ -158,6 +178,7 @@ export class Replacer {
       const current = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
       putDataRecord(tx, this.deps.random, { ...current, restoreId, arriving: true });
     }
+    this.checkTargets(tx, replacements);
   }
 
   /**

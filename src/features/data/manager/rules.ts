@@ -89,17 +89,41 @@ export function planMove(
   }
   const volumes = records.map(({ volume }) => volume);
   checkMembers(tx, volumes, request.nodeId, planned);
-  for (const task of tasksTiedTo(tx, volumes).filter(isRunnable)) {
-    if (task.nodeId === request.nodeId) continue;
-    checkNoJob(task);
-    const obstacle = obstacleOn(request.nodeId, withCurrentPlacement(tx, task));
-    if (obstacle === undefined) continue;
-    // A task that mounts none of the volumes is in a group (`com.swarmkit.group`) with a task that does.
-    const who = localVolumesOf(task).some((own) => volumes.includes(own)) ? '' : ' moves with its group, and';
-    const hint = obstacle.includes('node.id==') ? CONSTRAINT_HINT : '';
-    throw refusal(`service ${serviceNameOf(task)}${who} could not run on ${to}: ${obstacle}${hint}`);
-  }
+  for (const task of tasksGoingTo(tx, { volumes, nodeId: request.nodeId })) checkNoJob(task);
+  checkServicesCanRun(tx, { volumes, nodeId: request.nodeId }, obstacleOn);
   return records;
+}
+
+/**
+ * Refuses to switch volumes to a node on which their services could not run. A node can be paused, and a constraint
+ * added, at any time. So whatever has planned with this check repeats it at the last point from which it can go back.
+ */
+export function checkServicesCanRun(
+  tx: ReadTransaction,
+  request: VolumeRequest,
+  obstacleOn: DataDeps['obstacleOn'],
+): void {
+  const [first] = tasksKeptOff(tx, request, obstacleOn);
+  if (first === undefined) return;
+  const { task, obstacle } = first;
+  // A task that mounts none of the volumes is in a group (`com.swarmkit.group`) with a task that does.
+  const who = localVolumesOf(task).some((own) => request.volumes.includes(own)) ? '' : ' moves with its group, and';
+  const hint = obstacle.includes('node.id==') ? CONSTRAINT_HINT : '';
+  const to = nodeName(tx, request.nodeId);
+  throw refusal(`service ${serviceNameOf(task)}${who} could not run on ${to}: ${obstacle}${hint}`);
+}
+
+/** The tasks that would follow the volumes to the node. */
+function tasksGoingTo(tx: ReadTransaction, { volumes, nodeId }: VolumeRequest): readonly Task[] {
+  return tasksTiedTo(tx, volumes).filter((task) => isRunnable(task) && task.nodeId !== nodeId);
+}
+
+/** Those of `tasksGoingTo` that the scheduler would not put on the node, each with the reason. */
+function tasksKeptOff(tx: ReadTransaction, request: VolumeRequest, obstacleOn: DataDeps['obstacleOn']) {
+  return tasksGoingTo(tx, request).flatMap((task) => {
+    const obstacle = obstacleOn(request.nodeId, withCurrentPlacement(tx, task));
+    return obstacle === undefined ? [] : { task, obstacle };
+  });
 }
 
 /**
@@ -219,12 +243,9 @@ export function obstaclesOn(
   volumes: readonly string[],
   { obstacleOn }: Pick<DataDeps, 'obstacleOn'>,
 ): readonly string[] {
-  const found = tasksTiedTo(tx, volumes)
-    .filter((task) => isRunnable(task) && task.nodeId !== nodeId && task.slot !== 0n)
-    .flatMap((task) => {
-      const obstacle = obstacleOn(nodeId, withCurrentPlacement(tx, task));
-      return obstacle === undefined ? [] : `service ${task.serviceAnnotations?.name} cannot run there: ${obstacle}`;
-    });
+  const found = tasksKeptOff(tx, { volumes, nodeId }, obstacleOn)
+    .filter(({ task }) => task.slot !== 0n)
+    .map(({ task, obstacle }) => `service ${serviceNameOf(task)} cannot run there: ${obstacle}`);
   return [...new Set(found)];
 }
 
