@@ -66,7 +66,6 @@ export class ServiceWork implements Reconciler {
   readonly #removedServices = new Set<string>();
   readonly #restartTasks = new Set<string>();
   #initialTasks: readonly InitialTask[] = [];
-  #orphans: readonly Task[] = [];
   #cluster: Cluster | undefined;
 
   constructor(
@@ -173,7 +172,6 @@ export class ServiceWork implements Reconciler {
       if (service.pendingDelete) this.#removedServices.add(service.id);
       else this.#dirtyServices.add(service.id);
     }
-    const orphans: Task[] = [];
     const initial: InitialTask[] = [];
     const tasks = tx.find('task', by.all());
     this.gate?.load(tx, services.values(), tasks);
@@ -181,10 +179,9 @@ export class ServiceWork implements Reconciler {
     for (const task of tasks) {
       if (task.serviceId === '') continue;
       const service = services.get(task.serviceId);
-      if (service === undefined) orphans.push(task);
+      if (service === undefined) this.#removedServices.add(task.serviceId);
       else if (this.#rules.concerns(service) && !service.pendingDelete) initial.push({ task, service });
     }
-    this.#orphans = orphans;
     this.#initialTasks = initial;
   }
 
@@ -278,13 +275,6 @@ export class ServiceWork implements Reconciler {
   }
 
   async #initialize(batch: Batch, context: RestartContext, pace: Pace): Promise<void> {
-    for (const orphan of this.#orphans) {
-      batch.update((tx) => {
-        if (tx.get('task', orphan.id) !== undefined) tx.remove('task', orphan.id);
-      });
-      if (pace.isDue()) await pace.rest();
-    }
-    this.#orphans = [];
     const tasks = this.#initialTasks;
     this.#initialTasks = [];
     if (tasks.length === 0) return;

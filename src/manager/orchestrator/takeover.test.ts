@@ -222,6 +222,21 @@ describe.each(MODES)('a new leader, %s', (_name, mode) => {
     await cluster.settle();
     expect(cluster.tasks('s')).toHaveLength(0);
   });
+
+  // Without the record, no later leader could tell the other nodes to avoid a task that its node still announces.
+  it('keeps the tasks of a removed service until their nodes have stopped them', async () => {
+    await cluster.service('s', spec('web:1', mode));
+    await cluster.settle();
+    cluster.stops = false;
+    await cluster.stop();
+    await cluster.store.update((tx) => tx.remove('service', 's'));
+    await takeOver();
+    await cluster.settle();
+    expect(cluster.tasks('s').map((task) => task.desiredState)).toEqual(Array(3).fill(TaskState.REMOVE));
+    cluster.stops = true;
+    await cluster.settle();
+    expect(cluster.tasks('s')).toHaveLength(0);
+  });
 });
 
 describe('a crash loop without a delay', () => {
