@@ -55,6 +55,11 @@ it('gives an address to the younger of two tasks, unless its node is silent', ()
   expect(viewWith(candidates.toReversed()).hosts).toEqual([]);
 });
 
+it('lists the MAC addresses of the containers on this node, and of no others', () => {
+  const own = testEndpoint(BLUE, 5);
+  expect(viewWith([own, testEndpoint(BLUE, 6)]).localEndpoints).toEqual([{ address: own.address, mac: own.mac }]);
+});
+
 it('resolves a name to the tasks while one of them has the virtual address', () => {
   expect(viewWith([testEndpoint(BLUE, 3), testEndpoint(BLUE, 5)]).names.find('web')).toEqual(['10.0.1.3', '10.0.1.5']);
 });

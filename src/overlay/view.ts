@@ -1,6 +1,6 @@
 import { taskIdIn, type gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { BalancedService, Balancing, BridgedTask, EntryNode, Item } from './items.js';
+import type { BalancedService, Balancing, BridgedTask, EntryNode, Item, LocalMac } from './items.js';
 import { NetworkNames } from './names.js';
 import type { LeaderNews } from './node-spec.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
@@ -41,6 +41,8 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   readonly entries: readonly EntryNode[];
   /** The tunnels' entries for their endpoints. */
   readonly routes: readonly Item[];
+  /** The containers on this node. */
+  readonly localEndpoints: readonly LocalMac[];
   /** By address: when the youngest task on another node that has taken it over was created. */
   readonly takeovers: ReadonlyMap<string, number>;
   /** The proxy's tasks on other nodes. */
@@ -75,6 +77,10 @@ export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): 
     hosts: [...new Set(remote.map(({ host }) => host))],
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
+    localEndpoints: peers
+      .filter(({ host, key, address }) => host === ownHost && key !== balancerKey(address))
+      .flatMap(({ address, mac }) => withVersion6(plan, address).map((one) => ({ address: one, mac })))
+      .sort((a, b) => (a.address < b.address ? -1 : 1)),
     takeovers: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
     proxies: remote
       .filter(({ role }) => role === 'proxy')
@@ -161,9 +167,14 @@ function entryNodes(peers: readonly Peer[]): readonly EntryNode[] {
 
 function routesTo(plan: OverlayPlan, { address, mac, host }: Peer): readonly Item[] {
   const { tunnel } = subnetWith(plan, address);
-  const addresses = [address, version6Of(plan, address)].filter((one) => one !== undefined);
   return [
-    ...addresses.map((one): Item => ({ kind: 'neighbour', name: `${one} dev ${tunnel}`, tunnel, mac })),
+    ...withVersion6(plan, address).map(
+      (one): Item => ({ kind: 'neighbour', name: `${one} dev ${tunnel}`, tunnel, mac }),
+    ),
     { kind: 'forward', name: `${mac} dev ${tunnel}`, tunnel, host },
   ];
+}
+
+function withVersion6(plan: OverlayPlan, address: string): readonly string[] {
+  return [address, version6Of(plan, address)].filter((one) => one !== undefined);
 }

@@ -48,7 +48,8 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
   if (!view.isSynced) return withOthers(items, found);
   const { isInternal } = plan;
   const ports = keptAtBalancer(view.ports, gatewayBridge);
-  return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, endpoints: view.endpoints }];
+  const reachable = { endpoints: view.endpoints, localEndpoints: view.localEndpoints };
+  return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, ...reachable }];
 }
 
 /**

@@ -127,8 +127,8 @@ export class LinuxMachine implements NetworkMachine {
   }
 
   /**
-   * Tunnels pass no ARP announcements, so containers would keep an outdated MAC address for up to a minute. Only those
-   * that users or releases up to 0.5.0 have chosen can change.
+   * Containers would keep an outdated MAC address for up to a minute: tunnels pass no ARP announcements, and the bridge
+   * sends none for a new address.
    */
   #forget(addresses: readonly string[]): void {
     this.#moved.push(...addresses);

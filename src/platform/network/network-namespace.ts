@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 
-import { withoutPrefixLength, type Logger } from '../../base/index.js';
+import type { Logger } from '../../base/index.js';
 import {
   itemsOf,
   namesOf,
@@ -14,6 +14,7 @@ import { BatchProgram } from './batch-program.js';
 import { Clamp } from './clamp.js';
 import { neighbourRemoval, putTunnel, putUplink } from './devices.js';
 import { Isolation } from './isolation.js';
+import { KnownMacs } from './known-macs.js';
 import { BRIDGE, listLinks, OUT } from './links.js';
 import { DNS_PORT } from './name-clients.js';
 import { NameListener } from './name-listener.js';
@@ -38,15 +39,12 @@ export class NetworkNamespace {
   readonly #balancer = new Table('balancer', TABLE, balancerRules);
   readonly #clamp: Clamp;
   readonly #isolation = new Isolation();
-  /** The last MAC address of each remote address, also of those that are gone. */
-  readonly #macs = new Map<string, string>();
-  /** The addresses of containers, as the balancer last knew them. */
-  #endpoints: ReadonlySet<string> = new Set();
+  readonly #macs = new KnownMacs();
 
   constructor(
     private readonly key: string,
     private readonly onQuestion: MachineListener['onQuestion'],
-    /** Called for remote addresses that have got another MAC address. */
+    /** Called for addresses that have got another MAC address. */
     private readonly onMoved: (addresses: readonly string[]) => void,
     private readonly sockets: NativeSockets | undefined,
     log: Logger,
@@ -71,7 +69,7 @@ export class NetworkNamespace {
     const clamp = await this.#clamp.read(namespace);
     const isolation = await this.#isolation.read(namespace);
     const tuned = await hasSettings(namespace, NETWORK_SETTINGS);
-    this.#noteMacs(devices);
+    await this.#forget(this.#macs.note(devices));
     const servers = [...this.nameServers.keys()].map((name): Item => ({ kind: 'name-server', name }));
     return [
       ...devices,
@@ -96,14 +94,14 @@ export class NetworkNamespace {
       ...itemsOf(put, 'tunnel').map((tunnel) => () => putTunnel(this.key, this.#ip, tunnel)),
       () => this.#bridge.run(forwardAdditions(changes)),
       () => this.#ip.run(additions(this.#isolation.withoutOpenVeths(changes))),
-      async () => this.#noteMacs(put),
-      async () => this.#noteTakeovers(put),
       ...namesOf(put, 'name-server').map((address) => () => this.#serveNames(address)),
       ...itemsOf(put, 'uplink').map((uplink) => () => putUplink(this.key, this.#ip, uplink)),
       () => this.#balancer.apply(namespace, changes),
       ...itemsOf(put, 'tuning').map(() => () => putSettings(namespace, NETWORK_SETTINGS)),
       () => this.#bridge.run(forwardRemovals(changes)),
       () => this.#ip.run(removals(changes)),
+      // Any earlier, a container that asks again could still get the old answer.
+      () => this.#forget(this.#macs.note(put, remove)),
       async () => this.#closeNameServers(namesOf(remove, 'name-server')),
       async () => remove.some(isReplaceable) && this.#endPrograms(),
     ]);
@@ -128,22 +126,11 @@ export class NetworkNamespace {
     }
   }
 
-  #noteMacs(items: readonly FoundItem[]): void {
-    const neighbours = itemsOf(items, 'neighbour');
-    const moved = neighbours.filter(({ name, mac }) => (this.#macs.get(name) ?? mac) !== mac);
-    for (const { name, mac } of neighbours) this.#macs.set(name, mac);
-    if (moved.length > 0) this.onMoved(moved.map(({ name }) => name.split(' ')[0] ?? ''));
-  }
-
-  /** An address that passes from a task to its service's load balancer gets the MAC address of the bridge. */
-  #noteTakeovers(put: readonly Item[]): void {
-    const moved = namesOf(put, 'address')
-      .map(withoutPrefixLength)
-      .filter((address) => this.#endpoints.has(address));
-    if (moved.length > 0) this.onMoved(moved);
-    for (const { balancer, endpoints } of itemsOf(put, 'balancer')) {
-      this.#endpoints = new Set(endpoints.filter((address) => address !== balancer));
-    }
+  /** Removes addresses from the ARP caches of the containers and of the bridge. */
+  async #forget(addresses: readonly string[]): Promise<void> {
+    if (addresses.length === 0) return;
+    this.onMoved(addresses);
+    await this.#ip.run(addresses.flatMap(forgetNeighbour));
   }
 
   async #putBridge(mac: string): Promise<void> {

@@ -226,6 +226,56 @@ requires({ root: true, netns: true })('a machine that is set up', () => {
   });
 });
 
+requires({ root: true, netns: true })('an address that gets another MAC address', () => {
+  const [network, address] = [networkPlace({ key: 'blue' }), '10.0.1.3'];
+  const rules = {
+    kind: 'balancer',
+    name: '',
+    balancer: '10.0.1.2',
+    isInternal: false,
+    ports: [],
+    services: [],
+  } as const;
+  const nobody: Item = { ...rules, endpoints: [], localEndpoints: [] };
+  /** The items that give the address to each kind of holder. */
+  const holders = {
+    'the load balancer': (): readonly Item[] => [nobody, { kind: 'address', name: `${address}/32` }],
+    'a task here': (mac: string): readonly Item[] => [
+      { ...rules, endpoints: [address], localEndpoints: [{ address, mac }] },
+    ],
+    'a task elsewhere': (mac: string): readonly Item[] => [
+      { ...rules, endpoints: [address], localEndpoints: [] },
+      { kind: 'neighbour', name: `${address} dev vx-blue`, tunnel: 'vx-blue', mac },
+    ],
+  };
+  const names = Object.keys(holders) as (keyof typeof holders)[];
+  const moves = names
+    .flatMap((from) => names.map((to) => ({ from, to })))
+    .filter(({ from, to }) => from !== 'the load balancer' || to !== from);
+
+  it.for(moves)('leaves the ARP cache of a container: from $from to $to', async ({ from, to }) => {
+    const fixture = realFixture();
+    const machine = fixture.open();
+    onTestFinished(() => Promise.resolve(machine.close()).then(() => fixture.discard?.()));
+    const devices = SAMPLES.network.items.filter(({ kind }) => ['bridge', 'tunnel', 'veth'].includes(kind));
+    await machine.apply(network, { put: devices, remove: [] });
+    const client = fixture.addContainer();
+    fixture.plug(client, network, 'veth-one', '10.0.1.5');
+    await machine.read({ kind: 'container', container: client });
+    const inClient = (command: string): string =>
+      execFileSync('ip', ['-n', basename(client.sandbox), ...command.split(' ')], { encoding: 'utf8' });
+    const [oldMac, newMac] = ['02:42:0a:00:01:03', '02:00:00:00:00:01'];
+    const [before, after] = [holders[from](oldMac), holders[to](newMac)];
+
+    await machine.apply(network, difference(before, []));
+    // The old holder usually ends a moment before the new one starts.
+    await machine.apply(network, difference([nobody], before));
+    inClient(`neighbour replace ${address} dev veth-one lladdr ${oldMac} nud stale`);
+    await machine.apply(network, difference(after, [nobody]));
+    await expect.poll(() => inClient(`neighbour show ${address}`), { timeout: 60_000 }).not.toContain(oldMac);
+  });
+});
+
 requires({ root: true, netns: true })('a container that floods the name server', () => {
   it("loses its own look-ups and not its neighbour's, and none while the server keeps up", async () => {
     const fixture = realFixture();

@@ -76,6 +76,7 @@ const BALANCER: ItemOf<'balancer'> = {
     targets: [{ address: REMOTE, port: 80 }],
   })),
   endpoints: [OWN, REMOTE],
+  localEndpoints: [{ address: OWN, mac: '02:42:0a:00:01:05' }],
 };
 
 const RELAY: ItemOf<'relay'> = {
