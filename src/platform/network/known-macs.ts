@@ -4,7 +4,7 @@ import { itemsOf, namesOf, type FoundItem, type ItemId } from '../../overlay/ind
 /** What answers ARP requests for an address: a tunnel, the bridge, or a container on this node. */
 type Holder = 'tunnel' | 'bridge' | 'container';
 
-interface Claim {
+interface Entry {
   readonly address: string;
   readonly holder: Holder;
   readonly mac: string;
@@ -15,45 +15,45 @@ interface Claim {
  * outlast the time between two holders. So the size of the network's subnets is the limit.
  */
 export class KnownMacs {
-  readonly #claims = new Map<string, Claim>();
+  readonly #entries = new Map<string, Entry>();
   #bridgeMac = '';
 
   /** Notes items that were found or changed. Returns the addresses for which an ARP cache may be wrong now. */
   note(present: readonly FoundItem[], removed: readonly ItemId[] = []): readonly string[] {
     const outdated = new Set<string>();
     this.#bridgeMac = itemsOf(present, 'bridge')[0]?.mac ?? this.#bridgeMac;
-    for (const claim of claimsIn(present, this.#bridgeMac)) {
-      const earlier = this.#claims.get(claim.address);
-      if (earlier !== undefined && earlier.mac !== claim.mac) outdated.add(claim.address);
-      this.#claims.set(claim.address, claim);
+    for (const entry of entriesIn(present, this.#bridgeMac)) {
+      const earlier = this.#entries.get(entry.address);
+      if (earlier !== undefined && earlier.mac !== entry.mac) outdated.add(entry.address);
+      this.#entries.set(entry.address, entry);
     }
     // A holder that stayed beside its successor has answered until now.
-    for (const { address, holder } of claimsEndedBy(removed)) {
-      const latest = this.#claims.get(address);
+    for (const { address, holder } of entriesEndedBy(removed)) {
+      const latest = this.#entries.get(address);
       if (latest !== undefined && latest.holder !== holder) outdated.add(address);
     }
     return [...outdated];
   }
 }
 
-function claimsIn(items: readonly FoundItem[], bridgeMac: string): readonly Claim[] {
+function entriesIn(items: readonly FoundItem[], bridgeMac: string): readonly Entry[] {
   const local = itemsOf(items, 'balancer').flatMap(({ localEndpoints }) => localEndpoints);
   return [
-    ...local.map(({ address, mac }): Claim => ({ address, holder: 'container', mac })),
-    ...itemsOf(items, 'neighbour').map(({ name, mac }): Claim => ({ ...ofTunnel(name), mac })),
-    ...namesOf(items, 'address').map((name): Claim => ({ ...ofBridge(name), mac: bridgeMac })),
+    ...local.map(({ address, mac }): Entry => ({ address, holder: 'container', mac })),
+    ...itemsOf(items, 'neighbour').map(({ name, mac }): Entry => ({ ...ofTunnel(name), mac })),
+    ...namesOf(items, 'address').map((name): Entry => ({ ...ofBridge(name), mac: bridgeMac })),
   ];
 }
 
-function claimsEndedBy(removed: readonly ItemId[]): readonly Omit<Claim, 'mac'>[] {
+function entriesEndedBy(removed: readonly ItemId[]): readonly Omit<Entry, 'mac'>[] {
   return [...namesOf(removed, 'neighbour').map(ofTunnel), ...namesOf(removed, 'address').map(ofBridge)];
 }
 
 /** @param name of a neighbour: `ADDRESS dev TUNNEL`. */
-function ofTunnel(name: string): Omit<Claim, 'mac'> {
+function ofTunnel(name: string): Omit<Entry, 'mac'> {
   return { address: name.split(' ')[0] ?? '', holder: 'tunnel' };
 }
 
-function ofBridge(name: string): Omit<Claim, 'mac'> {
+function ofBridge(name: string): Omit<Entry, 'mac'> {
   return { address: withoutPrefixLength(name), holder: 'bridge' };
 }
