@@ -1,6 +1,7 @@
 import { taskName } from '../../../src/api/index.js';
 import { CLIENT_IP_LABEL, PUBLISH_LABEL } from '../../../src/features/ports/model/index.js';
 import { FENCE } from '../../../src/overlay/index.js';
+import { LostPacket } from '../../../src/sim/packets.js';
 import type { EngineContainer } from './engine.js';
 import type { World } from './world.js';
 
@@ -37,10 +38,17 @@ export function openPrivatePorts(containers: readonly EngineContainer[]): readon
 export function wrongClients({ hosts, packets }: World, containers: readonly EngineContainer[]): readonly string[] {
   const ports = new Set(containers.flatMap(({ task }) => task.endpoint?.ports.map((one) => one.publishedPort) ?? []));
   const keeping = new Set(containers.filter((one) => hasLabel(one, CLIENT_IP_LABEL)).map(({ sandbox }) => sandbox));
-  return hosts.flatMap(({ kernel }) =>
-    [...ports]
-      .flatMap((port) => packets.enter(kernel, { protocol: 'tcp', port }))
-      .filter(({ sandbox, seesClient }) => seesClient !== keeping.has(sandbox))
-      .map(({ sandbox, seesClient }) => `${sandbox.path} sees ${seesClient ? 'the' : 'no'} clients of ${kernel.host}`),
-  );
+  try {
+    return hosts.flatMap(({ kernel }) =>
+      [...ports]
+        .flatMap((port) => packets.enter(kernel, { protocol: 'tcp', port }))
+        .filter(({ sandbox, seesClient }) => seesClient !== keeping.has(sandbox))
+        .map(
+          ({ sandbox, seesClient }) => `${sandbox.path} sees ${seesClient ? 'the' : 'no'} clients of ${kernel.host}`,
+        ),
+    );
+  } catch (error) {
+    if (!(error instanceof LostPacket)) throw error;
+    return [`a client's request is lost at ${error.message}`];
+  }
 }
