@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
-import { DataLoss_Fate } from '../../../src/api/index.js';
+import { DataLoss_Fate, minuteText, msFromTimestamp } from '../../../src/api/index.js';
+import { restores } from '../../../src/features/backups/manager/restore-records.js';
 import { DAY_MS } from '../../../src/base/index.js';
 import { dataRecord, putDataRecord } from '../../../src/features/data/model/index.js';
 import { SeededRandom } from '../../../src/sim/random.js';
@@ -218,4 +219,14 @@ it('offers no undo of a restore whose volume was gone', async () => {
   swarm.home.executor.localVolumes.volumes.delete('shop_pg');
   const { said, losses } = await run(`${RESTORE} --to w3`);
   expect([losses, said]).toEqual([[], expect.not.stringMatching(/--undo|stay there/)]);
+});
+
+it('the plan of an undo says when the files were replaced, also after a later move', async () => {
+  const swarm = await RestoreSwarm.start();
+  await swarm.succeed('data restore shop_pg --yes');
+  const restoredAt = minuteText(swarm.cluster.view((tx) => msFromTimestamp(restores(tx)[0]?.endedAt)));
+  await swarm.cluster.step(180_000);
+  await swarm.succeed('data move shop_pg --to w3');
+  const { out, err } = await swarm.succeed('data restore shop_pg --undo --yes');
+  expect((out + err).replaceAll(/\s+/g, ' ')).toContain(`that its last restore has replaced at ${restoredAt}`);
 });

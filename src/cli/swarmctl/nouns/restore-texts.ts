@@ -1,4 +1,6 @@
 import {
+  minuteText,
+  msFromTimestamp,
   noteNotice,
   plainNotice,
   Restore_State,
@@ -60,9 +62,15 @@ export function planNotices(one: RestoredVolume, mode: RestoreMode, shownName: (
   if (mode === RestoreMode.TEST) return [plainNotice(`testing on ${nodeName}: ${what}`), ...cautions];
   if (one.lack !== '') return [(losesData(one) ? warningNotice : plainNotice)(`${name} ${withoutSnapshot(one)}`)];
   return [
-    plainNotice(`${name} on ${nodeName} gets ${what ?? 'back the files that its last restore has replaced'}`),
+    plainNotice(`${name} on ${nodeName} gets ${what ?? earlierFiles(one)}`),
     ...cautions,
   ];
+}
+
+/** What an undo brings back. A leader of an earlier release does not tell the time. */
+function earlierFiles({ replacedAt }: RestoredVolume): string {
+  const files = 'back the files that its last restore has replaced';
+  return replacedAt === undefined ? files : `${files} at ${minuteText(msFromTimestamp(replacedAt))}`;
 }
 
 /** Whether the user has to agree to continue without the volume's files. */

@@ -37,6 +37,13 @@ export function withStateOfHome(restored: RestoredVolume, copies: readonly DataC
   return { ...restored, place: { ...place, isHomeRejoined, isHomeEmpty: homeId !== '' && current.length === 0 } };
 }
 
+/** Notes when the files that an undo brings back were replaced, because that may be long ago. */
+export function withTimeOfReplacement(restored: RestoredVolume, copies: readonly DataCopy[]): RestoredVolume {
+  const { volume, nodeId, incoming } = placeOf(restored);
+  const earlier = copies.find((copy) => copy.nodeId === nodeId && copy.name === (incoming || volume));
+  return { ...restored, replacedAt: earlier?.departure?.at };
+}
+
 /** What a restore or its undoing takes away from the tasks, and what else it sets aside on the volumes' new nodes. */
 export function lossesOfRestore(
   tx: ReadTransaction,

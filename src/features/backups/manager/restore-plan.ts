@@ -35,7 +35,7 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
-import { lossesOfRestore, newerCopyWarnings, withStateOfHome } from './restore-losses.js';
+import { lossesOfRestore, newerCopyWarnings, withStateOfHome, withTimeOfReplacement } from './restore-losses.js';
 import {
   checkGroups,
   choosePatroniFiles,
@@ -105,7 +105,9 @@ export class RestorePlanner {
     if (switches) deps.store.view((tx) => checkGroups(tx, request.mode, affected));
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
-    const changing = switches ? affected.map((restored) => withStateOfHome(restored, copies)) : affected;
+    const isUndo = request.mode === RestoreMode.UNDO;
+    const dated = isUndo ? affected.map((restored) => withTimeOfReplacement(restored, copies)) : affected;
+    const changing = switches ? dated.map((restored) => withStateOfHome(restored, copies)) : dated;
     this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
