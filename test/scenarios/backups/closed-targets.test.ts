@@ -1,4 +1,4 @@
-// The node to which a volume is on its way stops suiting the volume's service.
+// A node does not suit the volume that would go to it, or stops suiting its service.
 import { describe, expect, it, vi } from 'vitest';
 
 import { TemporaryError } from '../../../src/agent/exec/index.js';
@@ -70,4 +70,18 @@ it('a restore that has begun to swap files finishes, although its target is clos
   await swarm.until('the switch', () => swarm.machineOf('shop_pg').name === 'w3');
   await command.interrupt();
   expect(swarm.files('shop_pg')).toEqual(filesOf('ab'));
+});
+
+it('the restore of a lost volume passes over a node without room for it', async () => {
+  const chosen: string[] = [];
+  for (const full of [0, 1]) {
+    const swarm = await RestoreSwarm.start();
+    const spares = swarm.cluster.workers.slice(1);
+    const localVolumes = spares[full]?.executor.localVolumes;
+    if (localVolumes !== undefined) localVolumes.capacityBytes = 2 ** 20;
+    await swarm.lose(swarm.home);
+    await swarm.succeed('data restore shop_pg --yes');
+    chosen.push(swarm.machineOf('shop_pg').name);
+  }
+  expect(chosen).toEqual(['w4', 'w3']);
 });

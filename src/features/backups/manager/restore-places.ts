@@ -42,6 +42,8 @@ export interface Planning {
   readonly nowMs: number;
   /** Tells why the services of some volumes could not run on a node. */
   readonly obstaclesOn: Replacer['obstaclesOn'];
+  /** The ids of the nodes that have turned out to lack the space for their snapshots. */
+  readonly fullNodeIds: Set<string>;
   /** Messages for the user. Each step of the planning appends its own. */
   readonly notices: Notice[];
 }
@@ -216,17 +218,18 @@ function fellowOn(
  * 1. that can do restores;
  * 2. that has no other member of the same replicated group;
  * 3. on which the services can run;
- * 4. for a member of a replicated group: that this restore has already chosen for a member of another replicated group
+ * 4. that is not known to lack the space;
+ * 5. for a member of a replicated group: that this restore has already chosen for a member of another replicated group
  *    from the same lost node, because both may need the same node label;
- * 5. that has the lost node's host name;
- * 6. that has few volumes.
+ * 6. that has the lost node's host name;
+ * 7. that has few volumes.
  */
 function bestNode(
   tx: ReadTransaction,
   volumes: readonly string[],
   own: readonly DataRecord[],
   placed: readonly RestoredVolume[],
-  { obstaclesOn }: Planning,
+  { obstaclesOn, fullNodeIds }: Planning,
 ): string {
   const taken = [...dataRecords(tx), ...placed.map(placeOf)];
   const successors = placed
@@ -243,6 +246,7 @@ function bestNode(
         [SINCE_0_11, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
         Number(fellowOn(tx, node.id, volumes, placed) !== undefined),
         obstaclesOn(tx, node.id, volumes).length,
+        Number(fullNodeIds.has(node.id)),
         Number(isMember && !successors.includes(node.id)),
         Number(!own.some(({ hostname }) => hostname === node.description?.hostname)),
         taken.filter(({ nodeId }) => nodeId === node.id).length,

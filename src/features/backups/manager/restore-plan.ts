@@ -54,6 +54,9 @@ import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 /** The most volumes in one restore, because their jobs are created in one transaction. */
 const VOLUMES_MAX = 32;
 
+/** The least space that a restore leaves free on a disk: `reserve_kib_min` in `scripts/parts/space.sh`. */
+const RESERVE_BYTES_MIN = 128 * 2 ** 20;
+
 /**
  * How long a plan waits until each node is known to be up or down. That takes some heartbeats after an election or a
  * restore of the swarm.
@@ -77,7 +80,7 @@ export class RestorePlanner {
     private readonly signal: AbortSignal,
   ) {
     const obstaclesOn = deps.replacer.obstaclesOn.bind(deps.replacer);
-    this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, notices: [] };
+    this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, fullNodeIds: new Set(), notices: [] };
   }
 
   async run(): Promise<{
@@ -89,19 +92,14 @@ export class RestorePlanner {
     checkRequest(request);
     await this.#untilNodesAreKnown();
     const wanted = request.stack === '' ? [...new Set(request.volumes)] : await this.#wantedOfStack();
-    const placed = deps.store.view((tx) => PLACERS[request.mode](tx, wanted, this.#plan));
-    if (placed.length > VOLUMES_MAX)
-      throw refusal(`${placed.length} volumes are too many at once: name ${VOLUMES_MAX} at most`);
-    deps.store.view((tx) => checkAlone(tx, create(RestoreSchema, { request, volumes: placed })));
-    const switches = request.mode === RestoreMode.REPLACE || request.mode === RestoreMode.UNDO;
-    if (switches) deps.store.view((tx) => deps.replacer.checkTargets(tx, placed.map(placeOf)));
     const volumes: RestoredVolume[] = [];
-    for (const restored of await this.#withSources(placed)) volumes.push(await this.#checked(restored));
+    for (const restored of await this.#placedWithRoom(wanted)) volumes.push(await this.#checked(restored));
     const [first] = volumes;
     if (request.from !== undefined && first !== undefined && volumes.every(({ lack }) => lack !== '')) {
       throw new SwarmError(Code.NOT_FOUND, `${placeOf(first).volume}: ${first.lack}`);
     }
     const affected = volumes.filter((restored) => this.#changes(restored));
+    const switches = isSwitch(request);
     if (switches) deps.store.view((tx) => checkGroups(tx, request.mode, affected));
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
@@ -127,6 +125,47 @@ export class RestorePlanner {
       ...lossesOfFellows(tx, switched),
     ]);
     return { restore: { ...restore, settings }, notices: this.#plan.notices, losses };
+  }
+
+  /**
+   * Chooses the nodes and the snapshots. Only a snapshot tells how much space is needed, and a node has to list it. So
+   * the choice is repeated for as long as it finds another node that is too full.
+   */
+  async #placedWithRoom(wanted: readonly string[]): Promise<readonly RestoredVolume[]> {
+    const { fullNodeIds, notices } = this.#plan;
+    const earlierNotices = notices.length;
+    for (;;) {
+      const volumes = await this.#withSources(this.deps.store.view((tx) => this.#placed(tx, wanted)));
+      const full = (await this.#fullNodesOf(volumes)).find((id) => !fullNodeIds.has(id));
+      if (full === undefined) return volumes;
+      fullNodeIds.add(full);
+      notices.splice(earlierNotices);
+    }
+  }
+
+  #placed(tx: ReadTransaction, wanted: readonly string[]): readonly RestoredVolume[] {
+    const { request } = this;
+    const placed = PLACERS[request.mode](tx, wanted, this.#plan);
+    if (placed.length > VOLUMES_MAX)
+      throw refusal(`${placed.length} volumes are too many at once: name ${VOLUMES_MAX} at most`);
+    checkAlone(tx, create(RestoreSchema, { request, volumes: placed }));
+    if (isSwitch(request)) this.deps.replacer.checkTargets(tx, placed.map(placeOf));
+    return placed;
+  }
+
+  /** The ids of the nodes that the plan has chosen for lost volumes, and that lack the space for their snapshots. */
+  async #fullNodesOf(volumes: readonly RestoredVolume[]): Promise<readonly string[]> {
+    if (this.request.nodeId !== '') return [];
+    const lost = volumes.filter(({ isHomeLost, snapshot }) => isHomeLost && snapshot !== undefined);
+    const full: string[] = [];
+    for (const [nodeId, arriving] of Map.groupBy(lost, (restored) => placeOf(restored).nodeId)) {
+      const neededBytes = arriving.reduce((sum, { snapshot }) => sum + Number(snapshot?.bytes), RESERVE_BYTES_MIN);
+      const [incoming = ''] = arriving.map((restored) => placeOf(restored).incoming);
+      const scratch = this.deps.replacer.on(nodeId, incoming, this.signal);
+      const { freeBytes } = await scratch.ask({ case: 'measure', value: true });
+      if (freeBytes !== undefined && freeBytes < neededBytes) full.push(nodeId);
+    }
+    return full;
   }
 
   #passwordWarnings(volumes: readonly RestoredVolume[]): readonly string[] {
@@ -335,6 +374,11 @@ const PLACERS = {
   [RestoreMode.TEST]: placeApart,
   [RestoreMode.UNDO]: placeReturns,
 };
+
+/** Whether the services get other files, as opposed to a copy or a test. */
+function isSwitch({ mode }: RestoreRequest): boolean {
+  return mode === RestoreMode.REPLACE || mode === RestoreMode.UNDO;
+}
 
 function checkRequest({ volumes, stack, mode, copy, snapshot }: RestoreRequest): void {
   if (!(mode in PLACERS)) throw invalid(`mode: ${mode} is unknown`);
