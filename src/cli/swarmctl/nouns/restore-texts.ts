@@ -61,10 +61,7 @@ export function planNotices(one: RestoredVolume, mode: RestoreMode, shownName: (
   if (mode === RestoreMode.COPY) return [plainNotice(`restoring ${what}`), ...cautions];
   if (mode === RestoreMode.TEST) return [plainNotice(`testing on ${nodeName}: ${what}`), ...cautions];
   if (one.lack !== '') return [(losesData(one) ? warningNotice : plainNotice)(`${name} ${withoutSnapshot(one)}`)];
-  return [
-    plainNotice(`${name} on ${nodeName} gets ${what ?? earlierFiles(one)}`),
-    ...cautions,
-  ];
+  return [plainNotice(`${name} on ${nodeName} gets ${what ?? earlierFiles(one)}`), ...cautions];
 }
 
 /** What an undo brings back. A leader of an earlier release does not tell the time. */

@@ -137,7 +137,7 @@ function forAdmins(error: unknown): never {
 
 async function checkCopy(connection: Connection, { copy, node }: CopyRequest): Promise<void> {
   const trouble = nodeTrouble(node);
-  if (trouble !== undefined) throw refusal(`node ${nodeName(node)} is ${trouble}: choose another with --node`);
+  if (trouble !== undefined) throw refusal(`node ${nodeName(node)} is ${trouble}: choose another with --to`);
   const { users, isRecorded } = await usesOf(connection, copy);
   if (users[0] === undefined && !isRecorded) return;
   const fact = users[0] ? `service ${nameOf(users[0])} mounts ${copy}` : `the swarm has a volume ${copy}`;

@@ -80,7 +80,14 @@ export class RestorePlanner {
     private readonly signal: AbortSignal,
   ) {
     const obstaclesOn = deps.replacer.obstaclesOn.bind(deps.replacer);
-    this.#plan = { id: newId(deps.random), request, nowMs: deps.clock.nowMs(), obstaclesOn, fullNodeIds: new Set(), notices: [] };
+    this.#plan = {
+      id: newId(deps.random),
+      request,
+      nowMs: deps.clock.nowMs(),
+      obstaclesOn,
+      fullNodeIds: new Set(),
+      notices: [],
+    };
   }
 
   async run(): Promise<{

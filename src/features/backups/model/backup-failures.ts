@@ -118,7 +118,7 @@ export const BACKUP_FAILURES = {
   noRoom: {
     exitCode: 120,
     why: 'the node has too little free space for the snapshot',
-    remedy: 'free up disk space there, or choose another node with --node',
+    remedy: 'free up disk space there, or choose another node with --to',
   },
   sqlite: {
     exitCode: 121,
