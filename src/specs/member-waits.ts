@@ -26,7 +26,7 @@ import {
   type Member,
   type SwarmObjects,
 } from './member-health.js';
-import { objectionTo, type MemberUpdate, type Trial } from './member-rule.js';
+import { hasMajorityWithout, objectionTo, type MemberUpdate, type Trial } from './member-rule.js';
 import { sameVersion, sharesChange } from './member-versions.js';
 import { memberOf } from './members.js';
 import { hasEndedItself, THRESHOLDS, uptimeMs } from './replicas.js';
@@ -100,10 +100,12 @@ export function failureOn(
 export function awaitedByDrain(service: Service, nodeId: string, swarm: SwarmObjects): Member | undefined {
   const members = membersWith(service, swarm);
   const here = members.filter((member) => member.nodeId === nodeId && member.kind !== 'stopped');
-  // Members that share the node move away one at a time.
+  // Members that share the node move away one at a time. One that is down cannot, and stays stopped with the node. That
+  // is no harm only if the members on other nodes are a majority.
+  const staysStopped = here.length === 1 || !hasMajorityWithout(here, members);
   const objections = here
     .filter((member) => member.service.id === service.id)
-    .map((member) => objectionTo({ stops: [member], staysStopped: here.length === 1 }, members));
+    .map((member) => objectionTo({ stops: [member], staysStopped }, members));
   return objections.find((objection) => objection?.kind === 'missing member')?.other;
 }
 

@@ -240,6 +240,18 @@ describe('a drain that waits', () => {
     expect([before.length, here().length, hasDrained('w2')]).toEqual([3, 3, false]);
   });
 
+  it('goes on waiting when both members that share its node are down', async () => {
+    await run(...members('db:1'), DEPLOY);
+    await run(`data assign ${volumeOn('w1')} --node w2 --yes`, 'advance 30s', 'image db:1 start=5s unhealthy');
+    crash(onNode('w2'));
+    await run('advance 1s');
+    await fail('node drain w2 --wait --timeout 5s');
+    await run('image db:1 start=5s');
+    crash(onNode('w2'));
+    await run('advance 3m');
+    expect([nodes(), hasDrained('w2')]).toEqual([['w2', 'w2', 'w3'], false]);
+  });
+
   it('gives its node no other task', async () => {
     await run(...members('db:1'), DEPLOY, 'node drain w1 --wait');
     await fail('node drain w2 --wait --timeout 5s');
