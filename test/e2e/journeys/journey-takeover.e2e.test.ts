@@ -93,16 +93,20 @@ requires(NEEDED)('a project of two files that runs under Compose on a worker wit
 
   afterAll(() => customer.stop());
 
-  step('keeps its port and its visitors while commands are refused, and while its bridge is replaced', async () => {
+  step('keeps its port and its visitors while commands are refused', async () => {
     const pages = await pagesDuring([url('/keys/key')], async () => {
       expect(await swarmctl('proxy enable --acme-directory none', 1)).toContain('app-nginx-1');
       expect(await swarmctl('stack deploy shop --yes', 1)).toContain('add --adopt=app');
       expect(await swarmctl('stack deploy shop --adopt=app --yes', 1)).toContain(`deploy with ${FILES}`);
-      const steps = /run: (.*); then on a manager: (.*); then on w1: (.*)/.exec(await swarmctl(ADOPT, 1)) ?? [];
-      expect(steps).toHaveLength(4);
-      for (const [at, host] of [server, manager, server].entries()) await shell(steps[at + 1] ?? '', host);
+      expect(await swarmctl(ADOPT, 1)).toContain('edge is a bridge network');
     });
     expect(pages).toEqual(['production']);
+  });
+
+  step('reaches its neighbour again after the printed steps have replaced its bridge', async () => {
+    const steps = /run: (.*); then on a manager: (.*); then on w1[^:]*: (.*)/.exec(await swarmctl(ADOPT, 1)) ?? [];
+    expect(steps).toHaveLength(4);
+    for (const [at, host] of [server, manager, server].entries()) await shell(steps[at + 1] ?? '', host);
     await waitForPage([url('/blog')], 'blog');
   });
 

@@ -1,6 +1,6 @@
 import { ContainerTrouble, Takeover_State, type Takeover } from '../../../api/index.js';
 import { commandLine, listOf, oneLine } from '../../../base/index.js';
-import { fileFlags } from '../../../features/adoption/client/compose-start.js';
+import { fileFlags } from '../../../features/adoption/model/file-flags.js';
 import { diagnosisCommand, TROUBLE_PHRASES } from '../../../features/adoption/model/container-trouble.js';
 import { projectOf } from '../../../features/adoption/model/takeovers.js';
 

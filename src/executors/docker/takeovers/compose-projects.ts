@@ -202,7 +202,7 @@ export class EngineProjects implements ComposeProjects {
       container,
       trouble,
       replacedPaths: await this.#replacedPaths(container, inspected),
-      composeFiles: await this.#composeFiles(container, inspected),
+      composeFiles: await this.#composeFiles(container),
       image: Config.Image,
       imageId: image?.Id ?? '',
       imageDigests: image?.RepoDigests ?? [],
@@ -232,12 +232,10 @@ export class EngineProjects implements ComposeProjects {
     return replacedPathsOf({ ...container, pid: State.Pid, targets }, binds);
   }
 
-  #composeFiles({ directory }: ComposeContainer, { Config }: Inspected) {
-    const names = Config.Labels?.[`${PROJECT_LABEL}.config_files`]?.split(',') ?? [];
-    const paths = names.filter((name) => name !== '' && name !== '-').map((name) => posix.resolve(directory, name));
+  #composeFiles({ composeFiles }: ComposeContainer) {
     const isMissing = async (path: string): Promise<boolean> =>
       this.engine.sharedFiles && (await this.engine.localPath(path)) === undefined;
-    return Promise.all(paths.map(async (path) => ({ path, isMissing: await isMissing(path) })));
+    return Promise.all(composeFiles.map(async (path) => ({ path, isMissing: await isMissing(path) })));
   }
 
   async #boundFiles({ mounts }: ComposeContainer): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets'>> {

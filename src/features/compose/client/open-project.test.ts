@@ -413,7 +413,7 @@ describe('--adopt', () => {
     ],
     [
       '=app',
-      'docker network connect shop_default guest',
+      'create guest again, with --network shop_default',
       () => (runs(), (nodes.beta.networks = [{ name: 'app_default', project: 'app', containers: ['guest'] }])),
     ],
   ])('refuses --adopt%s before any change: %s', async (value, text, arrange) => {

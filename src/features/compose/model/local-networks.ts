@@ -1,9 +1,13 @@
-import type { LocalNetwork, NodeInventory } from '../../../api/index.js';
+import type { ComposeContainer, LocalNetwork, NodeInventory } from '../../../api/index.js';
 import { argv, commandLine, listOf, type Argv } from '../../../base/index.js';
-import type { FoundProject } from './found-projects.js';
+import { explicitFileFlags } from '../../adoption/model/file-flags.js';
+import { describeProject, projectsOn, type FoundProject } from './found-projects.js';
 import type { DeployTarget } from './placement.js';
 import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
+
+const OUTAGE =
+  'Until the last step, the containers lack that network, and their published ports may be closed. That step recreates them, which discards their files outside volumes';
 
 /**
  * Refuses an external network that is a bridge network on a node, because tasks cannot join it. The message has the
@@ -22,17 +26,31 @@ export function checkExternalBridges(project: Project, deployTarget: DeployTarge
       if (bridge === undefined || (isInSwarm && !isUsedByTakeover)) continue;
       const steps = [
         `on ${node.hostname}, run: ${script([...disconnectCommands(bridge), argv`docker network rm ${name}`])}`,
-        !isInSwarm && `on a manager: ${script([argv`docker network create --driver overlay --attachable ${name}`])}`,
-        bridge.containers.length > 0 && `on ${node.hostname}: ${script(connectCommands(bridge, node))}`,
+        ...(isInSwarm ? [] : [`on a manager: ${script([argv`docker network create --driver overlay --attachable ${name}`])}`]),
+        ...recreationSteps(bridge, node),
       ];
-      const cause = `${name} is a bridge network, and tasks need an overlay network, which containers can join too`;
-      const effect = 'They keep running, but reach each other through it only after the last step';
-      remarks.refuse(
-        `networks.${key}.external`,
-        `${cause}. ${effect}. First, ${steps.filter(Boolean).join('; then ')}`,
-      );
+      const sentences = [
+        `${name} is a bridge network, and tasks need an overlay network, which containers can join too`,
+        ...adviceOnOwner(bridge, node, deployTarget),
+        ...(bridge.containers.length > 0 ? [OUTAGE] : []),
+        `First, ${steps.join('; then ')}`,
+      ];
+      remarks.refuse(`networks.${key}.external`, sentences.join('. '));
     }
   }
+}
+
+/**
+ * What to do if another Compose project has created the bridge. While that project's files declare the network as its
+ * own, neither Compose nor a takeover accepts an overlay network that was created by hand.
+ */
+function adviceOnOwner(bridge: LocalNetwork, node: NodeInventory, { takeoverContainers = [] }: DeployTarget): string[] {
+  const owner = projectsOn([node]).find(({ name }) => name === bridge.project);
+  if (owner === undefined || takeoverContainers.some(({ project }) => project === owner.name)) return [];
+  return [
+    `It belongs to ${describeProject(owner)}: take over that project first, under the same name, which replaces the network`,
+    `Only if that project stays under Compose, give the network "name: ${bridge.name}" and "external: true" in its files, and take these steps`,
+  ];
 }
 
 /**
@@ -50,11 +68,14 @@ export function checkOutsideContainers(
     const isFixed = Object.values(project.networks ?? {}).some((declared) => declared.name === network.name);
     const next = isFixed ? network.name : project.name + network.name.slice(name.length);
     const left = { ...network, containers: outsiders };
-    const remedy = `on ${node.hostname}, run: ${script(disconnectCommands(left))}; after the takeover: ${script(connectCommands({ ...left, name: next }, node))}`;
-    remarks.refuse(
-      `network ${network.name}`,
-      `an overlay network replaces it, and would cut off ${listOf(outsiders)}: ${remedy}`,
-    );
+    const steps = [
+      `on ${node.hostname}, run: ${script(disconnectCommands(left))}`,
+      'take over the project',
+      ...(next === network.name ? [] : [`replace ${network.name} by ${next} in the files of those containers`]),
+      ...recreationSteps({ ...left, name: next }, node),
+    ];
+    const cause = `an overlay network replaces it, and would cut off ${listOf(outsiders)}`;
+    remarks.refuse(`network ${network.name}`, `${cause}. ${OUTAGE}. First, ${steps.join('; then ')}`);
   }
 }
 
@@ -62,12 +83,39 @@ function disconnectCommands({ name, containers }: LocalNetwork): readonly Argv[]
   return containers.map((container) => argv`docker network disconnect ${name} ${container}`);
 }
 
-function connectCommands({ name, containers }: LocalNetwork, node: NodeInventory): readonly Argv[] {
-  return containers.map((container) => {
-    const service = node.containers.find((one) => one.name === container)?.service;
-    return service === undefined
-      ? argv`docker network connect ${name} ${container}`
-      : argv`docker network connect --alias ${service} ${name} ${container}`;
+/**
+ * The steps that bring the containers into the overlay network. They are recreated, because `docker network connect`
+ * fails for a container whose network mode names a bridge that is gone, and only a new container gets another mode.
+ */
+function recreationSteps({ name, containers }: LocalNetwork, node: NodeInventory): readonly string[] {
+  const attached = node.containers.filter((one) => containers.includes(one.name) && !one.isOneOff);
+  const others = containers.filter((container) => attached.every((one) => one.name !== container));
+  const commands = [...Map.groupBy(attached, ({ project }) => project)].flatMap(([project, own]) => {
+    // A container without networks may use those of another, with `network_mode: service:NAME`, and would lose them.
+    const sidecars = node.containers.filter(
+      (one) => one.project === project && one.isRunning && !one.isOneOff && one.networks.length === 0,
+    );
+    return recreateCommands([...own, ...sidecars]);
+  });
+  return [
+    ...(others.length > 0 ? [`create ${listOf(others)} again, with --network ${name}`] : []),
+    ...(commands.length > 0
+      ? [`on ${node.hostname}, with any other options and variables that you usually give Compose: ${script(commands)}`]
+      : []),
+  ];
+}
+
+/** The commands with which Compose recreates these containers of one project. Stopped services stay stopped. */
+function recreateCommands(containers: readonly ComposeContainer[]): readonly Argv[] {
+  const running = containers.filter(({ isRunning }) => isRunning);
+  const stopped = containers.filter(({ service }) => running.every((one) => one.service !== service));
+  return [running, stopped].flatMap((alike) => {
+    const [first] = alike;
+    if (first === undefined) return [];
+    const compose = ['docker', 'compose', '-p', first.project, ...explicitFileFlags(first)];
+    const up = ['up', first.isRunning ? '-d' : '--no-start', '--force-recreate', '--no-deps'];
+    const services = new Set(alike.map(({ service }) => service));
+    return [argv`cd ${first.directory}`, [...compose, ...up, ...services]];
   });
 }
 

@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 // Converts the entries of the Engine API's lists.
 import {
   ComposeContainerSchema,
@@ -47,12 +48,16 @@ export function composeContainerOf(entry: ContainerEntry): ComposeContainer | un
   const project = composeLabel(entry, 'project');
   const oneOff = composeLabel(entry, 'oneoff');
   if (project === '' || oneOff === '' || isTaskContainer(entry)) return undefined;
+  const directory = composeLabel(entry, 'project.working_dir');
+  const files = composeLabel(entry, 'project.config_files').split(',');
   return create(ComposeContainerSchema, {
     id: entry.Id ?? '',
     name: containerNameOf(entry),
     project,
     service: composeLabel(entry, 'service'),
-    directory: composeLabel(entry, 'project.working_dir'),
+    directory,
+    // Compose 1 records relative paths, and a dash stands for standard input.
+    composeFiles: files.filter((file) => file !== '' && file !== '-').map((file) => posix.resolve(directory, file)),
     isRunning: isContainerRunning(entry),
     isOneOff: oneOff === 'True',
     mounts: (entry.Mounts ?? []).map(({ Type = '', Name = '', Source = '', Destination = '', RW }) => ({

@@ -1,0 +1,30 @@
+import { posix } from 'node:path';
+
+/** The files that Compose finds without flags. */
+const USUAL_FILE = /^(docker-)?compose\.ya?ml$/;
+const USUAL_OVERRIDE = /^(docker-)?compose\.override\.ya?ml$/;
+
+/** A project's folder, and the absolute paths of the files that Compose has read. */
+interface ProjectFiles {
+  readonly directory: string;
+  readonly composeFiles: readonly string[];
+}
+
+/** The flags with which Compose, in the project's folder, reads the same files as before. The usual files need none. */
+export function fileFlags(project: ProjectFiles): string[] {
+  const [first = '', ...others] = relativeFiles(project);
+  const areUsual = USUAL_FILE.test(first) && others.length <= 1 && others.every((file) => USUAL_OVERRIDE.test(file));
+  return areUsual ? [] : explicitFileFlags(project);
+}
+
+/** Like {@link fileFlags}, but names the usual files too, so that Compose adds no override file that it had not read. */
+export function explicitFileFlags(project: ProjectFiles): string[] {
+  const files = relativeFiles(project);
+  // Without `--project-directory`, Compose would resolve relative paths from the folder of the first file.
+  const folder = posix.dirname(files[0] ?? '') === '.' ? [] : ['--project-directory', '.'];
+  return [...folder, ...files.flatMap((file) => ['-f', file])];
+}
+
+function relativeFiles({ directory, composeFiles }: ProjectFiles): string[] {
+  return composeFiles.map((path) => posix.relative(directory, path));
+}
