@@ -28,7 +28,7 @@ import { withFolders } from './folders.js';
 import { withLinkedNames } from './linked-folders.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
-import { Remarks } from './remarks.js';
+import { isLasting, Remarks } from './remarks.js';
 import { createsSource } from './translate.js';
 
 const base = mkdtempSync(`${tmpdir()}/folders-`);
@@ -104,7 +104,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
   );
   const notes = remarks.notes.join('\n');
   const obstacles = remarks.obstacles.join('\n');
-  return { project, bound, directory, shown, notes, obstacles };
+  return { project, bound, directory, shown, notes, obstacles, remarks };
 }
 
 /** The files that the service `app` gets. */
@@ -384,5 +384,42 @@ describe('a volume that is named after a path through a symbolic link', () => {
     expect(namesIn(outer)).toEqual([volumeOf('../media'), volumeOf('media')]);
     const both = deployedWith(volumeOf('../../current/data'), volumeOf('data'));
     expect(namesIn(tried({ mounts: { app: ['./data:/0'] }, deployTarget: both }))).toEqual([volumeOf('data')]);
+  });
+});
+
+describe('a folder whose volume is bound to another directory of the manager', () => {
+  const volume = 'shop_folder.data';
+  const deployed = (device: string, more: Partial<Trial> = {}) =>
+    tried({
+      mounts: { app: ['./data:/data'] },
+      deployTarget: { isRemote: false, records: [create(DataRecordSchema, { volume, nodeId: 'n1' })] },
+      engine: { volumes: [{ Name: volume, Driver: 'local', Options: { device } }] },
+      ...more,
+    });
+  const other = mkdtempSync(`${base}/`);
+
+  it.each<[string, Partial<Trial>]>([
+    ['is missing here', {}],
+    ['has only a placeholder', { files: { 'data/.gitignore': '*' } }],
+    ['has only files that git tracks', { files: { 'data/app.ini': 'a=1' }, tracked: ['data'] }],
+  ])('names that directory in every deployment if it %s', (_, trial) => {
+    const { noted, warnings } = deployed(other, trial).remarks;
+    expect(noted.filter((note) => !isLasting(note)).map(({ about }) => about)).toContain(other);
+    expect(warnings).toEqual([]);
+  });
+
+  it('gets a warning if it has files of its own', () => {
+    const { remarks, directory } = deployed(other, { files: { 'data/db': 'rows' } });
+    expect(remarks.warnings).toEqual([expect.stringContaining(`keep the files in ${other}, and not those in ${directory}/data`)]);
+  });
+
+  it('gets no warning if from names that directory', () => {
+    const { remarks } = deployed(other, { files: { 'data/db': 'rows' }, settings: { './data': { from: other } } });
+    expect([remarks.warnings, remarks.obstacles]).toEqual([[], []]);
+  });
+
+  it('is refused if that directory is gone, with a remedy that needs no outage', () => {
+    const { obstacles } = deployed(`${base}/gone`, { files: { 'data/db': 'rows' } });
+    expect(obstacles).toContain('which is gone: move it back, or link that path to its new place');
   });
 });

@@ -3,7 +3,7 @@ import { argv, commandLine } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
-import { keyOfFolder, projectPath, writtenPath } from '../../folders/model/folder-names.js';
+import { keyOfFolder, PLACEHOLDER, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { managersHave } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
 import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
@@ -16,6 +16,9 @@ import type { MountedDirectory } from './outdated-directories.js';
 import { FILES_NOTE, fitsInConfigs, isDeployedAsConfigs } from './project-files.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
+
+/** A data folder may have millions of files. More than this are hardly a checkout's settings. */
+const LISTED_FILES_MAX = 10_000;
 
 /** A volume to create on the project's node, bound to the directory that has a folder's files. */
 export interface BoundFolder {
@@ -130,6 +133,8 @@ function resolveRoot(
   const place = isDecided ? undefined : resolveNodeDirectory(project, root, facts, remarks);
   const directory = place?.directory ?? directoryOf(root, facts, remarks);
   const isHere = deployTarget.isRemote !== true && directory === root.source;
+  if (deployTarget.isRemote !== true && directory !== undefined && !isHere)
+    reportOtherDirectory(root, directory, facts, remarks);
   const node = deployTarget.hostnames.get(place?.nodeId ?? '') ?? 'its node';
   const isOutsideProject = isHere && !isWithin(root.source, deployTarget.directory);
   const staysBindMount = place !== undefined && (!canBecomeBoundVolume(root, place, facts) || isOutsideProject);
@@ -200,15 +205,40 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
   if (isLinked && (from === HERE || checkout.isSamePlace(device, from))) return source;
   const isGone = deployTarget.isRemote !== true && !checkout.exists(device) && device !== source;
   if (isGone || ![HERE, device].includes(from)) {
-    const steps = [argv`swarmctl data forget ${volume}`, argv`docker volume rm ${volume}`].map((step) =>
-      commandLine(step),
-    );
-    const remedy = `for another directory, remove its services, and run ${steps.join(' and ')}, which remove no files`;
-    remarks.refuse(writtenPath(path), `its volume is bound to ${device}${isGone ? ', which is gone' : ''}: ${remedy}`);
-  } else if (deployTarget.isRemote !== true && device !== source) {
-    remarks.note('project-files', writtenPath(path), 'the services keep the files in', { about: device });
+    const remedy = `for another directory, ${rebindingSteps(volume)}`;
+    const text = isGone ? `, which is gone: move it back, or link that path to its new place; ${remedy}` : `: ${remedy}`;
+    remarks.refuse(writtenPath(path), `its volume is bound to ${device}${text}`);
   }
   return device;
+}
+
+/**
+ * Says that the services use another directory of this machine than the checkout's. If the checkout's has files of its
+ * own, the project may have been moved or copied with its data, so it is a warning, unless `from` names the directory.
+ */
+function reportOtherDirectory(root: SentRoot, directory: string, facts: FolderFacts, remarks: Remarks): void {
+  const { source, volume } = root;
+  const path = writtenPath(root.path);
+  if (facts.settings.get(source)?.from === directory || !hasOwnFiles(source, facts)) {
+    return remarks.note('other-directory', path, 'the services keep the files in', { about: directory });
+  }
+  const toSwitch = `to use these instead, ${rebindingSteps(volume)}`;
+  const toKeep = `to silence this warning, write ${settingText(path, 'from', directory)}`;
+  remarks.warn(`${path}: the services keep the files in ${directory}, and not those in ${source}: ${toSwitch}; ${toKeep}`);
+}
+
+/** Whether the path has content that neither git nor a deployment knows. What cannot be listed fully may have some. */
+function hasOwnFiles(source: string, { checkout }: FolderFacts): boolean {
+  const files = checkout.filesAt(source, LISTED_FILES_MAX);
+  if (files === undefined) return checkout.exists(source);
+  const isKnown = (path: string) => checkout.isTracked(source, path) || checkout.wasSent(posix.join(source, path));
+  return files.length > LISTED_FILES_MAX || files.some(({ path, size }) => size > 0 && !PLACEHOLDER.test(path) && !isKnown(path));
+}
+
+/** How the user frees a volume from its directory, so that the next deployment binds it to another. */
+function rebindingSteps(volume: string): string {
+  const steps = [argv`swarmctl data forget ${volume}`, argv`docker volume rm ${volume}`];
+  return `remove its services, and run ${steps.map((step) => commandLine(step)).join(' and ')}, which remove no files`;
 }
 
 /**

@@ -36,6 +36,7 @@ export type NoteKind =
   | 'older-node'
   | 'one-address'
   | 'optional-dependency'
+  | 'other-directory'
   | 'outer-folder'
   | 'overriding-variable'
   | 'present-volume'
