@@ -1,4 +1,5 @@
 import { containerOfSpec, Mount_Type, type Service, type ServiceSpec } from '../api/index.js';
+import { FOLDERS_LABEL } from './labels.js';
 
 /** The engine has no code for these errors: the source of a bind mount is missing, or the directory of a volume. */
 const NO_SOURCE = /bind source path does not exist: (\/[^;)]*)/;
@@ -12,12 +13,15 @@ const NO_DIRECTORY = /failed to mount local volume: mount (\/[^/:][^:]*):[^;]*: 
 export function lostPathRemedy({ spec, previousSpec }: Service, error: string): string | undefined {
   const source = NO_SOURCE.exec(error)?.[1];
   const path = source ?? NO_DIRECTORY.exec(error)?.[1];
-  if (path === undefined || previousSpec === undefined) return undefined;
+  if (path === undefined) return undefined;
+  const remedy = `put ${path} back on its node; or, if it has moved for good, deploy from its new place`;
+  // In a first version the path may be misspelt, unless a deployment has bound the volume of a folder to it.
+  const hasFolders = containerOfSpec(spec?.task)?.labels[FOLDERS_LABEL] !== undefined;
+  if (previousSpec === undefined) return source === undefined && hasFolders ? remedy : undefined;
   // The error does not reliably name the volume, so each one counts.
   const suspects = source === undefined ? sourcesOf(spec, Mount_Type.VOLUME) : [source];
   const earlier = sourcesOf(previousSpec, source === undefined ? Mount_Type.VOLUME : Mount_Type.BIND);
-  if (!suspects.every((one) => earlier.includes(one))) return undefined;
-  return `put ${path} back on its node; or, if it has moved for good, deploy from its new place`;
+  return suspects.every((one) => earlier.includes(one)) ? remedy : undefined;
 }
 
 function sourcesOf(spec: ServiceSpec | undefined, type: Mount_Type): readonly string[] {

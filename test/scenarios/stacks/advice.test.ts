@@ -102,6 +102,16 @@ describe('a folder that is gone from its node', () => {
     }
   });
 
+  it('is what the doctor asks for after a restart of the first version', async () => {
+    const { swarm, run, deploy } = await start();
+    await deploy(file('web:1', false));
+    await swarm.cluster.step(60_000);
+    swarm.script = () => NO_DEVICE;
+    await run('stack restart shop --detach');
+    await swarm.cluster.step(120_000);
+    expect(await run('cluster doctor')).toContain(`put ${PATH} back`);
+  });
+
   it('gets that advice if the earlier version did not mount it', async () => {
     const { swarm, deploy } = await start();
     await deploy({ services: { web: { image: 'web:1' } }, volumes: {} });
