@@ -41,7 +41,11 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
     const env = { ...docker, PATH: `${home}:${process.env['PATH']}`, COLUMNS: '9999' };
     const swarmctl = `swarmctl() { ${SWARMCTL} --socket ${swarmd.controlSocket} "$@"; }`;
     const args = ['-ec', `exec 2>&1; ${swarmctl}; ${script}`];
-    const { code, stdout } = await runCommand('sh', args, { cwd: `${home}/${project}`, env, timeoutMs: STEP_TIMEOUT_MS });
+    const { code, stdout } = await runCommand('sh', args, {
+      cwd: `${home}/${project}`,
+      env,
+      timeoutMs: STEP_TIMEOUT_MS,
+    });
     expect(code, `${script}\n${stdout}`).toBe(expected);
     return stdout;
   }
@@ -72,7 +76,8 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
     await shell(worker, 'shop', 'docker network create backend; docker compose up -d');
     await shell(worker, 'blog', 'docker compose -p news -f live.yaml up -d');
     const told = await adopt('shop', 1);
-    const [, remove = '', make = '', recreate = ''] = /run: (.*); then on a manager: (.*); then on w1[^:]*: (.*)/.exec(told) ?? [];
+    const [, remove = '', make = '', recreate = ''] =
+      /run: (.*); then on a manager: (.*); then on w1[^:]*: (.*)/.exec(told) ?? [];
     expect(recreate, told).not.toBe('');
     await shell(worker, '.', remove);
     await shell(manager, '.', make);
@@ -86,7 +91,8 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
     await shell(worker, 'owner', 'docker compose up -d; cd ../guest; docker compose up -d');
     expect(await adopt('guest', 1)).toContain('take over that project first');
     const told = await adopt('owner', 1);
-    const [, disconnect = '', recreate = ''] = /run: (.*); then take over the project; then on w1[^:]*: (.*)/.exec(told) ?? [];
+    const [, disconnect = '', recreate = ''] =
+      /run: (.*); then take over the project; then on w1[^:]*: (.*)/.exec(told) ?? [];
     expect(recreate, told).not.toBe('');
     await shell(worker, '.', disconnect);
     await adopt('owner');

@@ -214,7 +214,7 @@ export class BuildInputs {
   #obstacleOf(build: Build): string | undefined {
     if (/^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '')) return 'DOCKER_BUILDKIT is off';
     const other = Object.keys(build).find((key) => !HASHED_KEYS.includes(key) && !UNHASHED_KEYS.includes(key));
-    return other === undefined ? undefined : `it has the key ${other}`;
+    return other === undefined ? undefined : `its build section has "${other}", whose changes swarmctl cannot detect`;
   }
 
   /** A file that cannot be read counts as missing. A missing list of ignored files only makes the hash cover more. */

@@ -410,7 +410,9 @@ describe('a folder whose volume is bound to another directory of the manager', (
 
   it('gets a warning if it has files of its own', () => {
     const { remarks, directory } = deployed(other, { files: { 'data/db': 'rows' } });
-    expect(remarks.warnings).toEqual([expect.stringContaining(`keep the files in ${other}, and not those in ${directory}/data`)]);
+    expect(remarks.warnings).toEqual([
+      expect.stringContaining(`keep the files in ${other}, and not those in ${directory}/data`),
+    ]);
   });
 
   it('gets no warning if from names that directory', () => {

@@ -206,7 +206,9 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
   const isGone = deployTarget.isRemote !== true && !checkout.exists(device) && device !== source;
   if (isGone || ![HERE, device].includes(from)) {
     const remedy = `for another directory, ${rebindingSteps(volume)}`;
-    const text = isGone ? `, which is gone: move it back, or link that path to its new place; ${remedy}` : `: ${remedy}`;
+    const text = isGone
+      ? `, which is gone: move it back, or link that path to its new place; ${remedy}`
+      : `: ${remedy}`;
     remarks.refuse(writtenPath(path), `its volume is bound to ${device}${text}`);
   }
   return device;
@@ -224,7 +226,9 @@ function reportOtherDirectory(root: SentRoot, directory: string, facts: FolderFa
   }
   const toSwitch = `to use these instead, ${rebindingSteps(volume)}`;
   const toKeep = `to silence this warning, write ${settingText(path, 'from', directory)}`;
-  remarks.warn(`${path}: the services keep the files in ${directory}, and not those in ${source}: ${toSwitch}; ${toKeep}`);
+  remarks.warn(
+    `${path}: the services keep the files in ${directory}, and not those in ${source}: ${toSwitch}; ${toKeep}`,
+  );
 }
 
 /** Whether the path has content that neither git nor a deployment knows. What cannot be listed fully may have some. */
@@ -232,7 +236,10 @@ function hasOwnFiles(source: string, { checkout }: FolderFacts): boolean {
   const files = checkout.filesAt(source, LISTED_FILES_MAX);
   if (files === undefined) return checkout.exists(source);
   const isKnown = (path: string) => checkout.isTracked(source, path) || checkout.wasSent(posix.join(source, path));
-  return files.length > LISTED_FILES_MAX || files.some(({ path, size }) => size > 0 && !PLACEHOLDER.test(path) && !isKnown(path));
+  return (
+    files.length > LISTED_FILES_MAX ||
+    files.some(({ path, size }) => size > 0 && !PLACEHOLDER.test(path) && !isKnown(path))
+  );
 }
 
 /** How the user frees a volume from its directory, so that the next deployment binds it to another. */

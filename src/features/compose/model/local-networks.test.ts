@@ -78,5 +78,7 @@ it("has Compose recreate another project's containers after the takeover of thei
   const project = { name: 'shop', services: {}, networks: { default: { name: 'shared' } } } as Project;
   const remarks = new Remarks();
   for (const found of projectsOn([node]).slice(0, 1)) checkOutsideContainers(project, found, remarks);
-  expect(remarks.obstacles.join()).toMatch(/shared blog-web-1; then take over the project; .* -p blog .* --no-deps web$/);
+  expect(remarks.obstacles.join()).toMatch(
+    /shared blog-web-1; then take over the project; .* -p blog .* --no-deps web$/,
+  );
 });

@@ -26,7 +26,9 @@ export function checkExternalBridges(project: Project, deployTarget: DeployTarge
       if (bridge === undefined || (isInSwarm && !isUsedByTakeover)) continue;
       const steps = [
         `on ${node.hostname}, run: ${script([...disconnectCommands(bridge), argv`docker network rm ${name}`])}`,
-        ...(isInSwarm ? [] : [`on a manager: ${script([argv`docker network create --driver overlay --attachable ${name}`])}`]),
+        ...(isInSwarm
+          ? []
+          : [`on a manager: ${script([argv`docker network create --driver overlay --attachable ${name}`])}`]),
         ...recreationSteps(bridge, node),
       ];
       const sentences = [
