@@ -3,13 +3,23 @@ import { isPaused, isRunnable, isStandingBy, TaskState, type Service, type Task 
 import type { WriteTransaction } from '../store/index.js';
 import { objectsIn } from './member-health.js';
 import { failureOn } from './member-waits.js';
-import { fellowMembers, memberOf } from './members.js';
+import { fellowMembers, isScaledToZero, memberCount, memberKeyOf, memberOf } from './members.js';
 import { sameProgram } from './task-dirty.js';
 import { startedStatus, withVerdict } from './update-status.js';
 
 /**
- * Call it before a service leaves its group, by its removal or with its label. If a new version has failed on it, the
- * updates of the others pause and lose their prepared tasks. They keep their version until they are updated again.
+ * Whether the change takes tasks of the service out of its group: it is removed (`after` is undefined), loses its label,
+ * or is scaled down. A member at 0 replicas stays in the group, but its tasks are deleted all the same.
+ */
+export function takesTasksFromGroup(before: Service, after: Service | undefined): boolean {
+  if (memberOf(before) === undefined) return false;
+  if (after === undefined || memberKeyOf(before) !== memberKeyOf(after)) return true;
+  return memberCount(after) < memberCount(before) || (isScaledToZero(after) && !isScaledToZero(before));
+}
+
+/**
+ * Call it before a change that `takesTasksFromGroup`. If a new version has failed on the service, the updates of the
+ * others pause and lose their prepared tasks. They keep their version until they are updated again.
  */
 export function pauseIfFailureLeaves(tx: WriteTransaction, leaving: Service, nowMs: number): void {
   if (memberOf(leaving) === undefined) return;

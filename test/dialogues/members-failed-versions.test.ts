@@ -62,19 +62,37 @@ describe('when the member on which a version has failed leaves the group', () =>
     failed = ['shop_db1', 'shop_db2', 'shop_db3'].find((name) => !healthy.includes(name)) ?? '';
   });
 
-  it.each(['service rm NAME', 'service update NAME --label-rm com.swarmkit.member-of --detach --yes'])(
+  const SCALE_TO_ZERO = 'service scale NAME=0 --detach';
+  const WAYS_OUT = ['service rm NAME', 'service update NAME --label-rm com.swarmkit.member-of --detach --yes'];
+  const WAYS = [[], [SCALE_TO_ZERO], ['stack stop shop NAME']].flatMap((first) =>
+    WAYS_OUT.map((last) => [...first, last]),
+  );
+
+  it.each(WAYS.map((commands) => [commands.join('; '), commands] as const))(
     'by "%s", the others keep their version until it is corrected',
-    async (command) => {
-      await run(command.replace('NAME', failed), 'advance 1m', 'change-leader', 'advance 1m');
+    async (_title, commands) => {
+      for (const command of commands) await run(command.replace('NAME', failed), 'advance 1m');
+      await run('change-leader', 'advance 1m');
       const task = running()[0]!;
       world().host(task.nodeId).executor.crash(task.id, 1);
       await run('advance 1m');
       expect(images()).toEqual(['db:1', 'db:1']);
       expect(await findings()).toContain('paused');
       await run(...members('db:2'), `${DEPLOY} --take-over`);
+      if (commands[0]?.startsWith('stack stop')) await run('stack start shop', 'advance 2m');
       expect(images()).toEqual(NEW);
     },
   );
+
+  it.each([
+    ['removes its label', [], (line: string) => line.replace(' com.swarmkit.member-of=db', '')],
+    ['scales it to 0', [], (line: string) => `${line} replicas=0`],
+    ['removes its label at 0 replicas', [SCALE_TO_ZERO], (line: string) => line.replace(' com.swarmkit.member-of=db', '')],
+  ])('by a deployment that %s and keeps the version, that is refused', async (_way, first, edit) => {
+    for (const command of first) await run(command.replace('NAME', failed), 'advance 1m');
+    await run(edit(members('bad').find((line) => line.startsWith(`declare ${failed.replace('shop_', '')} `))!));
+    expect(await fail('deploy --detach --take-over')).toContain('the version that has failed on it would reach');
+  });
 });
 
 it('goes on with an update when a member is removed that has not tried it', async () => {

@@ -1,6 +1,5 @@
 import { encodedLength, nameOf, ServiceSchema, type Service } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
-import { memberKeyOf } from '../../specs/members.js';
 import {
   by,
   deepFreeze,
@@ -8,7 +7,7 @@ import {
   type ReadTransaction,
   type WriteTransaction,
 } from '../../store/index.js';
-import { pauseIfFailureLeaves } from '../../specs/member-departures.js';
+import { pauseIfFailureLeaves, takesTasksFromGroup } from '../../specs/member-departures.js';
 import { admitService } from './admission.js';
 import { written, type ServiceDraft, type WriteContext } from './deps.js';
 import { alreadyExists } from './errors.js';
@@ -26,7 +25,7 @@ export function storeService(tx: WriteTransaction, context: WriteContext, draft:
   if (
     context.clock !== undefined &&
     draft.before !== undefined &&
-    memberKeyOf(draft.before) !== memberKeyOf(draft.after)
+    takesTasksFromGroup(draft.before, draft.after)
   )
     pauseIfFailureLeaves(tx, draft.before, context.clock.nowMs());
   if (draft.before === undefined) tx.create('service', draft.after);

@@ -102,7 +102,13 @@ async function removeFailedMember(user: GroupUser): Promise<void> {
   await stage.pass(FINDING_MS);
   const { shape, members } = user.anyGroup();
   const failed = members.find((member) => stage.containers.lastOf(member)?.flaw !== undefined);
-  if (shape.layout === 'services' && failed !== undefined) await user.run(`service rm ${failed}`);
+  if (shape.layout !== 'services' || failed === undefined) return;
+  // Scaling to 0 deletes the tasks that show the failure.
+  if (user.isOneIn(2)) {
+    await user.run(`service scale ${failed}=0 --detach`);
+    await user.linger();
+  }
+  await user.run(`service rm ${failed}`);
 }
 
 async function update(user: GroupUser, flaw?: Flaw): Promise<void> {

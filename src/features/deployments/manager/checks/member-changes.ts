@@ -1,6 +1,7 @@
 // Changes that a replicated group cannot make one member at a time.
 import {
   hasHealthCheck,
+  isPaused,
   nameOf,
   serviceNetworks,
   taskNetworks,
@@ -9,11 +10,12 @@ import {
 } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
+import { takesTasksFromGroup } from '../../../../specs/member-departures.js';
 import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
 import { isRunning } from '../../../../specs/member-rule.js';
 import { sameVersion } from '../../../../specs/member-versions.js';
 import { failureOn } from '../../../../specs/member-waits.js';
-import { fellowMembers, memberKeyOf, memberOf } from '../../../../specs/members.js';
+import { fellowMembers, isScaledToZero, memberKeyOf, memberOf } from '../../../../specs/members.js';
 import { by } from '../../../../store/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
@@ -49,32 +51,38 @@ export function cutOffMembers(change: Change): readonly Problem[] {
   });
 }
 
-/** Finds what the removal of members would do to the rest of their group. */
+/** Finds what the departure of members would do to the rest of their group. */
 export function removedMembers(change: Change): readonly Problem[] {
-  const remaining = new Set(change.after.map(({ id }) => id));
+  const remaining = new Map(change.after.map((service) => [service.id, service]));
+  const leaving = change.before.filter((service) => takesTasksFromGroup(service, remaining.get(service.id)));
   const removed = change.before.filter((service) => memberOf(service) !== undefined && !remaining.has(service.id));
-  return [...Map.groupBy(removed, memberKeyOf).values()].flatMap((services) => [
-    ...services.flatMap((service) => forgottenFailure(change, service)),
-    ...lostMajority(change, services),
-  ]);
+  return [
+    ...leaving.flatMap((service) => forgottenFailure(change, service)),
+    ...[...Map.groupBy(removed, memberKeyOf).values()].flatMap((services) => lostMajority(change, services)),
+  ];
 }
 
 /** A deployment tries a paused update again. Without the member that has failed, nothing would hold that update up. */
-function forgottenFailure(change: Change, removed: Service): readonly Problem[] {
+function forgottenFailure(change: Change, leaving: Service): readonly Problem[] {
   const { nowMs } = change;
   if (nowMs === undefined) return [];
   const swarm = swarmBefore(change);
   const waiting = writtenServices(change).filter(({ old, next }) => {
-    if (old === undefined || !sameVersion(old.spec?.task, next.spec?.task)) return false;
-    const waitsForRemoved = (task: Task): boolean =>
-      !sameVersion(old.spec?.task, task.spec) && failureOn(removed, old, task, swarm, nowMs) !== undefined;
-    return swarm.tasksOf(old.id).filter(isUp).some(waitsForRemoved);
+    if (old === undefined || old.id === leaving.id || memberKeyOf(old) !== memberKeyOf(leaving)) return false;
+    // A member that loses its label too is meant to get its update anyway.
+    if (memberOf(next) === undefined || !sameVersion(old.spec?.task, next.spec?.task)) return false;
+    // At 0 replicas, the pause of the others is all that is left of the failure.
+    const isPausedForIt = isScaledToZero(leaving) && isPaused(old);
+    const waitsForIt = (task: Task): boolean =>
+      !sameVersion(old.spec?.task, task.spec) &&
+      (isPausedForIt || failureOn(leaving, old, task, swarm, nowMs) !== undefined);
+    return swarm.tasksOf(old.id).filter(isUp).some(waitsForIt);
   });
   if (waiting.length === 0) return [];
   const text =
-    `without ${nameOf(removed)}, the version that has failed on it would reach ${listOf(waiting.map(({ name }) => name))}: ` +
+    `without ${nameOf(leaving)}, the version that has failed on it would reach ${listOf(waiting.map(({ name }) => name))}: ` +
     'correct that version or go back to the earlier one, in this deployment or before it';
-  return [{ service: nameOf(removed), text, isCertain: true }];
+  return [{ service: nameOf(leaving), text, isCertain: true }];
 }
 
 /** @param removed services of one group. */
