@@ -137,7 +137,10 @@ describe('the way back', () => {
   it('is not a revision whose version has crashed in a later one', async () => {
     await run('declare web web:1', DEPLOY, 'advance 1m', 'declare other web:2', DEPLOY, 'advance 1s');
     await run('image web:1 ends=1s exit=3', 'fail shop_web.1', 'advance 1m', 'image crash ends=1s exit=4');
-    await run('declare web crash', 'deploy --detach', 'advance 2m');
+    await run('declare web crash');
+    expect(await fail(DEPLOY)).not.toContain('stack rollback');
+    await run('advance 2m');
+    expect(await fail('stack follow shop')).not.toContain('stack rollback');
     expect(await commands(/rollback/)).toEqual([[]]);
   });
 });

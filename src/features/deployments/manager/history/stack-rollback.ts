@@ -30,6 +30,7 @@ import {
 import { keepingRollbackTarget } from '../../../start-order/model/index.js';
 import { changedByItself } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
+import { restoresFailedVersion } from '../way-back.js';
 import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { causeFor, withCause } from './start-order.js';
 import {
@@ -77,12 +78,14 @@ export function defaultTarget(
 /**
  * Returns the revision that undoes the last deployment (0 if there is none), and whether a rollback to it needs
  * `--prune`. It does if the stack has services that the revision lacks, because they could hold a port or volume that a
- * restored service needs. `--prune` is not advised if it would remove a database.
+ * restored service needs. `--prune` is not advised if it would remove a database. There is no such revision if it would
+ * bring back a version that has failed since.
  */
 export function undoTarget(
   tx: ReadTransaction,
   stack: string,
   services: readonly Service[],
+  nowMs: number,
 ): Pick<Deployment, 'wayBack' | 'wayBackPrunes'> {
   const revisions = revisionsOf(tx, stack);
   const newest = revisions.at(-1);
@@ -92,7 +95,7 @@ export function undoTarget(
   const last = isRollback
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
     : defaultTarget(revisions, services);
-  const isUseless = last === undefined || matchesServices(last, services) || usesRemovedObject(tx, last);
+  const isUseless = last === undefined || matchesServices(last, services) || usesRemovedObject(tx, last) || services.some((service) => !isJob(service) && restoresFailedVersion(tx, last, service, nowMs));
   const target = isUseless ? undefined : last;
   const kept = target === undefined ? [] : rollbackChanges(target, services).kept;
   const needsPrune =

@@ -32,7 +32,7 @@ export function viewOf(tx: ReadTransaction, { stack, nowMs }: Pick<StackPass, 's
   const next = withServiceUpdates(tx, known, { services, nowMs });
   const isUpdated = next.number !== known.number || next.services.length !== known.services.length;
   const isStored = deploymentsOf(tx, stack).some(({ number }) => number === next.number);
-  const latest = isStored ? next : { ...next, ...undoTarget(tx, stack, services) };
+  const latest = isStored ? next : { ...next, ...undoTarget(tx, stack, services, nowMs) };
   return { tx, services, revisions, current, latest, isUpdated, nowMs };
 }
 
@@ -138,7 +138,7 @@ export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name
   const why = [whyFailed(view, name), ...switches].join('; ');
   storeLatest(tx, deps.random, {
     ...withServiceUpdates(tx, opened, { services, nowMs, isSingleRequest: true }),
-    ...undoTarget(tx, stack, services),
+    ...undoTarget(tx, stack, services, nowMs),
     wentBack: create(WentBackSchema, { revision: target.number, why, atMs: nowMs, isData: isOnlyData(tx, plan) }),
   });
   return target.number;

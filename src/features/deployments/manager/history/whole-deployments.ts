@@ -84,7 +84,7 @@ export function finishWriting(tx: WriteTransaction, written: Deployment, { rando
     services: written.services.toSorted((a, b) => (a.name < b.name ? -1 : 1)),
     revision: revision.bytes > REVISIONS_BYTES_MAX ? 0 : revision.number,
     // If the revision has run before, the deployment has changed nothing in a working stack, so it gets no way back.
-    ...(!revision.hasRun && undoTarget(tx, stack, services)),
+    ...(!revision.hasRun && undoTarget(tx, stack, services, nowMs)),
   };
   storeLatest(tx, random, deployment);
   return deployment;
