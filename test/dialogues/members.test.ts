@@ -220,6 +220,14 @@ describe('mistakes', () => {
     expect(await fail(`node drain ${nodeOf('db3')} --wait`)).toContain('stay with their data');
   });
 
+  it('warns once that the primary of a new Redis group is stopped without a switchover', async () => {
+    expect(await run(...members('db:1'), 'deploy --plan')).not.toContain('switchover');
+    const plan = await run('image redis:7', ...members('redis:7'), 'deploy --plan');
+    expect(plan.match(/without a switchover/g)).toHaveLength(1);
+    await run(DEPLOY);
+    expect(await run('image redis:8', ...members('redis:8'), 'deploy --plan')).not.toContain('switchover');
+  });
+
   it('warns of a group of two, and updates it one member at a time', async () => {
     expect(await run(...members('db:1', 2), 'deploy --plan')).toContain('db has two members');
     await run(DEPLOY);
