@@ -87,7 +87,11 @@ describe('when the member on which a version has failed leaves the group', () =>
   it.each([
     ['removes its label', [], (line: string) => line.replace(' com.swarmkit.member-of=db', '')],
     ['scales it to 0', [], (line: string) => `${line} replicas=0`],
-    ['removes its label at 0 replicas', [SCALE_TO_ZERO], (line: string) => line.replace(' com.swarmkit.member-of=db', '')],
+    [
+      'removes its label at 0 replicas',
+      [SCALE_TO_ZERO],
+      (line: string) => line.replace(' com.swarmkit.member-of=db', ''),
+    ],
   ])('by a deployment that %s and keeps the version, that is refused', async (_way, first, edit) => {
     for (const command of first) await run(command.replace('NAME', failed), 'advance 1m');
     await run(edit(members('bad').find((line) => line.startsWith(`declare ${failed.replace('shop_', '')} `))!));

@@ -22,11 +22,7 @@ const SERVICE_BYTES_MAX = TRANSACTION_BYTES_MAX - 64 * 2 ** 10;
 /** Checks and writes a service. Updates, deployments and rollbacks all go through here. */
 export function storeService(tx: WriteTransaction, context: WriteContext, draft: ServiceDraft): Service {
   checkService(tx, context, draft);
-  if (
-    context.clock !== undefined &&
-    draft.before !== undefined &&
-    takesTasksFromGroup(draft.before, draft.after)
-  )
+  if (context.clock !== undefined && draft.before !== undefined && takesTasksFromGroup(draft.before, draft.after))
     pauseIfFailureLeaves(tx, draft.before, context.clock.nowMs());
   if (draft.before === undefined) tx.create('service', draft.after);
   else tx.update('service', draft.after);

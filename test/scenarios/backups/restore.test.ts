@@ -257,6 +257,20 @@ describe('a lost volume of a project without a backup', () => {
 });
 
 describe('a restore that is disturbed', () => {
+  it.each([
+    [20_000, 0],
+    [100_000, 1],
+  ])('says what the load of a dump may wait for, if that takes %i ms, %i times', async (runMs, count) => {
+    const swarm = await RestoreSwarm.start();
+    swarm.snapshots.push(
+      { id: 'ac', key: 'pg', tags: ['run:1', 'beside-dump'] },
+      { id: 'ad', key: 'pg', tags: ['run:1', 'dump:postgres'] },
+    );
+    swarm.fill = { runMs };
+    const { err } = await swarm.run(`${RESTORE} --method dump`);
+    expect(err.match(/which has no network.*--cancel, and restore with --method files/g) ?? []).toHaveLength(count);
+  });
+
   it('goes on when its client leaves, and the same command follows it, or tells its result', async () => {
     const swarm = await RestoreSwarm.start();
     swarm.fill = { runMs: 20_000 };

@@ -44,9 +44,13 @@ import {
   obstacleText,
   planNotices,
   resultLines,
+  slowLoadText,
   stepText,
   undoAdvice,
 } from './restore-texts.js';
+
+/** After this long, the command says once why the load of a dump may never end. A small one is over by then. */
+const SLOW_LOAD_MS = 45_000;
 
 /** The flags that choose what the command does, and those that make no sense beside each. */
 const EXCLUDED = {
@@ -301,10 +305,15 @@ async function showResult(session: Session, restore: Restore): Promise<void> {
 
 async function awaitEnd(session: Session, { id, request }: Restore, shownName: (volume: string) => string) {
   const words = { label: request?.mode === RestoreMode.TEST ? 'test' : 'restore', done: 'completed', prefix: '' };
+  let noteDueMs = session.clock.monotonicMs() + SLOW_LOAD_MS;
   return asStep(session, words, async (show) => {
     const end = await awaitRestore(session, id, async (restore) => {
       const text = stepText(restore, shownName);
       if (text + restore.obstacle !== '') await show(text, { problem: obstacleText(restore) });
+      const note = slowLoadText(restore);
+      if (note === '' || restore.obstacle !== '' || session.clock.monotonicMs() < noteDueMs) return;
+      noteDueMs = Infinity;
+      await session.report.note(note);
     }).catch((error: unknown) => {
       const next = { text: 'the restore continues: repeat the command to follow it, or add --cancel' };
       session.report.explain({ interruption: 'stopped waiting', next });

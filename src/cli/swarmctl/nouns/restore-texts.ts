@@ -131,6 +131,23 @@ export function stepText({ state, volumes }: Restore, shownName: (volume: string
   return filling.length === 0 ? '' : `filling a new volume from the backup of ${names(filling)}`;
 }
 
+/**
+ * What a restore may be waiting for while it loads a dump. A server that needs its peers to start, as Redis may need a
+ * Sentinel, never answers in the scratch container. Empty if no dump is being loaded.
+ */
+export function slowLoadText({ state, volumes }: Restore): string {
+  const loading = volumes.filter(
+    ({ jobId, snapshot }) => jobId !== '' && snapshot !== undefined && snapshot.kind !== 'files',
+  );
+  const [first] = loading;
+  if (state !== Restore_State.FILLING || first === undefined) return '';
+  const text =
+    'the dump is loaded into a copy of the server, which has no network, and never answers if it waits for another service';
+  if (!loading.every(({ alternative }) => alternative?.kind === 'files')) return text;
+  const cancel = commandLine(argv`swarmctl data restore ${first.place?.volume ?? ''} --cancel`);
+  return `${text}: in that case run ${cancel}, and restore with --method files`;
+}
+
 export function obstacleText({ volumes, obstacle }: Restore): string {
   const cancel = commandLine(argv`swarmctl data restore ${volumes[0]?.place?.volume ?? ''} --cancel`);
   return obstacle && `waiting: ${obstacle}; the swarm keeps trying, unless you run ${cancel}`;

@@ -2,7 +2,14 @@ import { containerOfSpec, hasHealthCheck, nameOf, nodeName, type Service } from 
 import { listOf } from '../../../../base/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
 import { fellowMembers, isScaledToZero, memberCount, memberKeyOf, memberOf } from '../../../../specs/members.js';
-import { databaseNamed, dataRecord, isPerSlot, programOf, volumeInSlot, volumePatterns } from '../../../data/model/index.js';
+import {
+  databaseNamed,
+  dataRecord,
+  isPerSlot,
+  programOf,
+  volumeInSlot,
+  volumePatterns,
+} from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 import { cutOffMembers, removedMembers } from './member-changes.js';
 

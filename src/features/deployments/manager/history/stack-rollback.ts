@@ -95,7 +95,11 @@ export function undoTarget(
   const last = isRollback
     ? revisions.slice(0, -1).findLast(({ hasRun }) => hasRun)
     : defaultTarget(revisions, services);
-  const isUseless = last === undefined || matchesServices(last, services) || usesRemovedObject(tx, last) || services.some((service) => !isJob(service) && restoresFailedVersion(tx, last, service, nowMs));
+  const isUseless =
+    last === undefined ||
+    matchesServices(last, services) ||
+    usesRemovedObject(tx, last) ||
+    services.some((service) => !isJob(service) && restoresFailedVersion(tx, last, service, nowMs));
   const target = isUseless ? undefined : last;
   const kept = target === undefined ? [] : rollbackChanges(target, services).kept;
   const needsPrune =
