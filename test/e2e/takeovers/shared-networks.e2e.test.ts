@@ -8,21 +8,17 @@ import { joinWorker, addSwarmd, MACHINES, startMachine, type OurMachine } from '
 import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
 import { useLab } from '../../support/lab/lab.js';
 import { SWARMCTL } from '../../support/lab/swarmctl.js';
+import { eventually } from '../../support/networks/probes.js';
 import { waitForPage } from '../../support/proxy/visitors.js';
 import { NEWEST_CLI, NEWEST_PLUGINS, requires } from '../../support/runner/requirements.js';
 
-/** Serves its own name. At `/cgi-bin/peer?NAME`, it serves the page of the service with that name. */
+/** Serves its own name. */
 const site = (name: string, port: number) => ({
   image: 'busybox',
   pull_policy: 'never',
   stop_signal: 'SIGKILL',
   ports: [`${port}:80`],
-  command: [
-    'sh',
-    '-c',
-    `mkdir -p /www/cgi-bin; cd /www; printf ${name} >index.html
-    printf '#!/bin/sh\\necho; wget -T 2 -qO- $$QUERY_STRING' >cgi-bin/peer; chmod +x cgi-bin/peer; httpd -f`,
-  ],
+  command: ['sh', '-c', `printf ${name} >/index.html; httpd -f`],
 });
 
 /** A project whose only network is an external one, which is therefore the network mode of its container. */
@@ -53,8 +49,13 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
   const adopt = (project: string, expected = 0) =>
     shell(manager, project, `swarmctl stack deploy ${project} --adopt --yes`, expected);
 
-  const expectToReach = (port: number, peer: string) =>
-    waitForPage([`http://${worker.address}:${port}/cgi-bin/peer?${peer}`], peer);
+  /** Checks that the container reaches another service by its name. */
+  async function expectToReach(container: string, peer: string): Promise<void> {
+    const fetchPeer = `docker exec ${container} wget -qO- ${peer}`;
+    await eventually(async () => expect(await shell(worker, '.', fetchPeer)).toBe(peer));
+  }
+
+  const expectToServe = (port: number, page: string) => waitForPage([`http://${worker.address}:${port}/`], page);
 
   beforeAll(async () => {
     const network = await lab.network();
@@ -82,9 +83,11 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
     await shell(worker, '.', remove);
     await shell(manager, '.', make);
     await shell(worker, '.', recreate);
-    await expectToReach(8001, 'blog');
+    await expectToReach('shop-shop-1', 'blog');
+    await expectToServe(8001, 'shop');
+    await expectToServe(8002, 'blog');
     await adopt('shop');
-    await expectToReach(8002, 'shop');
+    await expectToReach('news-blog-1', 'shop');
   });
 
   useSteps()("reach each other after the network's owner is taken over first, as the refusals advise", async () => {
@@ -97,8 +100,9 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
     await shell(worker, '.', disconnect);
     await adopt('owner');
     await shell(worker, '.', recreate);
-    await expectToReach(8004, 'owner');
+    await expectToReach('guest-guest-1', 'owner');
+    await expectToServe(8004, 'guest');
     await adopt('guest');
-    await expectToReach(8003, 'guest');
+    await expectToServe(8004, 'guest');
   });
 });
