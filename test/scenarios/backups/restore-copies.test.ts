@@ -133,6 +133,59 @@ describe('a node that returns after a restore', () => {
   });
 });
 
+describe('a swarm that is restored from before a move', () => {
+  const NEWER = /warning: w3 has newer files of shop_pg than w2: .* swarmctl data assign shop_pg --node w3/;
+
+  /** The record names w2, the newest files are on w3, and both nodes are down. */
+  async function beginOutdated(before: readonly string[] = []) {
+    const begun = await begin();
+    const { swarm, run } = begun;
+    for (const command of before) await run(command);
+    await swarm.cluster.step(5_000);
+    const record = swarm.cluster.view((tx) => dataRecord(tx, 'shop_pg'));
+    await run('data move shop_pg --to w3 --replace');
+    await swarm.cluster.step(5_000);
+    swarm.spare.executor.localVolumes.volumes.get('shop_pg')?.files.push('newest');
+    await swarm.lose(swarm.home);
+    await swarm.lose(swarm.spare);
+    const store = swarm.cluster.leader?.life?.node.store();
+    const update = store?.update((tx) => record && putDataRecord(tx, new SeededRandom(1), record));
+    await swarm.cluster.wait(update ?? Promise.resolve());
+    const plan = async (command: string) => {
+      const { out, err } = await swarm.run(command);
+      return (out + err).replaceAll(/\s+/g, ' ');
+    };
+    return { ...begun, plan };
+  }
+
+  it.each([
+    ['never had the volume', []],
+    ['had the source of a move', ['data move shop_pg --to w3', 'data move shop_pg --to w2 --replace']],
+  ])('names the newer copy before a return to the older one, on a node that %s', async (_, before) => {
+    const { swarm, run, bringBack, plan } = await beginOutdated(before);
+    await run(RESTORE);
+    await bringBack();
+    expect(await plan('data restore shop_pg --undo')).toContain('warning: shop_pg on w2 is outdated by a copy on w3');
+    swarm.cluster.start(swarm.spare);
+    await swarm.cluster.step(30_000);
+    expect(await plan('data restore shop_pg --undo')).toMatch(NEWER);
+    expect(await plan('data assign shop_pg --node w2')).toMatch(NEWER);
+    const pruned = await plan('data prune --yes');
+    expect(pruned).toContain('keep shop_pg on w3: it has the newer files that have taken the place of those on w2');
+    expect(pruned).not.toContain('no other copy has');
+    expect((await run('data assign shop_pg --node w3 --yes')).said).not.toContain('has newer files');
+    await swarm.cluster.step(30_000);
+    expect(swarm.found('shop_pg')).toContain('newest');
+  });
+
+  it('names the newer copy before a restore', async () => {
+    const { swarm, bringBack, plan } = await beginOutdated();
+    swarm.cluster.start(swarm.spare);
+    await bringBack();
+    expect(await plan('data restore shop_pg')).toMatch(NEWER);
+  });
+});
+
 describe('the source of a move', () => {
   it('is offered instead of an older backup when the target is lost', async () => {
     const { run, swarm } = await begin();

@@ -21,6 +21,7 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { successorWarnings } from '../../data/manager/index.js';
 import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
 import {
@@ -117,6 +118,11 @@ export class RestorePlanner {
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
       this.#plan.notices.push(...changing.flatMap((one) => newerCopyWarnings(one, copies)).map(warningNotice));
+    }
+    for (const { volume, nodeId, incoming } of switches ? changing.map(placeOf) : []) {
+      const chosen = { nodeId, name: incoming || volume };
+      const warnings = deps.store.view((tx) => successorWarnings(tx, volume, copies, chosen));
+      this.#plan.notices.push(...warnings.map(warningNotice));
     }
     const restore = create(RestoreSchema, {
       id: this.#plan.id,

@@ -49,6 +49,7 @@ import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { neededMemberWarnings } from './member-moves.js';
+import { successorWarnings } from './old-copy-rules.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
@@ -82,6 +83,10 @@ export async function assign(
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
     notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
     notices.push(...deps.store.view((tx) => neededMemberWarnings(tx, volumes, nodeId)).map(warningNotice));
+    for (const volume of volumes) {
+      const warnings = deps.store.view((tx) => successorWarnings(tx, volume, copies, { nodeId, name: volume }));
+      notices.push(...warnings.map(warningNotice));
+    }
     return responseWith(
       notices,
       deps.store.view((tx) => lossesOf(tx, volumes, copies, { nodeId, outdated })),
@@ -239,7 +244,7 @@ async function consequenceOf(target: RemoteVolume, deps: DataDeps, signal: Abort
   const isMarked = Boolean((await target.stampIfAble())?.stamp?.movedTo);
   const copy = await copyOn(target, deps, signal);
   const { cause = CopyCause.UNKNOWN } = copy?.departure ?? {};
-  if (copy?.isSuccessor === true || (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE))
+  if (copy?.predecessorId !== undefined || (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE))
     return saying(`Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.`, isMarked);
   const which = isMarked || copy?.isOutdated === true ? 'OLDER copy of' : 'volume';
   return saying(`Tasks will use the ${which} ${volume} that ${nodeName} has.`, isMarked);

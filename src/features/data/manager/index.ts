@@ -2,6 +2,7 @@
 export { dataFindings } from './findings.js';
 export { databasesLeftBy } from './left-databases.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
+export { successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';

@@ -21,8 +21,10 @@ import {
   checkOf,
   dataRecord,
   homeName,
+  isAt,
   isIntactCurrent,
   isMoving,
+  isStampAhead,
   judgeDeletion,
   lossOf,
   moveTarget,
@@ -30,9 +32,10 @@ import {
   nodeTrouble,
   OLD_COPY_LABEL,
   servicesOf,
+  type CopyPlace,
   type KnownCopy,
 } from '../model/index.js';
-import { withCompanions } from './rules.js';
+import { nodeName, withCompanions } from './rules.js';
 
 /** How long `data prune` without names spares a copy that has writes of its own. */
 export const SPARED_MS = 7 * 24 * HOUR_MS;
@@ -69,9 +72,36 @@ export function returnCommand(
   return argv`swarmctl data assign ${withCompanions(tx, [volume])} --node ${hostname}`;
 }
 
+/**
+ * Warns before tasks get other files than the newest that the stamps know of. Every command that chooses a copy asks
+ * this, because the records are older than the stamps after a restore of the swarm.
+ * @param chosen where the files are that the tasks will get.
+ */
+export function successorWarnings(
+  tx: ReadTransaction,
+  volume: string,
+  copies: readonly KnownCopy[],
+  chosen: CopyPlace,
+): readonly string[] {
+  const own = copies.filter((copy) => copy.volume === volume);
+  const target = own.find((copy) => isAt(copy, chosen));
+  const successor = own.find(({ predecessorId }) => predecessorId !== undefined);
+  const command = successor && returnCommand(tx, successor);
+  if (successor?.predecessorId !== undefined && command !== undefined) {
+    const fact = `${successor.hostname} has newer files of ${volume} than ${nodeName(tx, successor.predecessorId)}`;
+    return successor === target ? [] : [`${fact}: to continue on that copy instead, run ${commandLine(command)}`];
+  }
+  const record = dataRecord(tx, volume);
+  if (record === undefined || target?.instance === undefined || !isStampAhead(record, target.instance)) return [];
+  const { movedTo } = target.instance;
+  return [`${volume} on ${target.hostname} is outdated by a copy on ${movedTo}, and lacks what was written there`];
+}
+
 function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolean {
   const { standing, isSeen, isOutdated, departure, instance } = copy;
-  if (!isSeen || standing === CopyStanding.CURRENT || copy.isSuccessor === true) return false;
+  if (!isSeen || standing === CopyStanding.CURRENT) return false;
+  // The successor of the recorded copy is the one that tasks should use.
+  if (copy.predecessorId !== undefined) return copy.predecessorId !== record?.nodeId;
   if (isOutdated || departure?.cause !== CopyCause.UNKNOWN) return true;
   // Only its name ties it to the volume. It may be a replica's, or belong to somebody else.
   if (instance === undefined || instance.hasDriver) return false;
@@ -154,7 +184,7 @@ function ownerDoubt(tx: ReadTransaction, copy: KnownCopy): string | undefined {
   if (isAside && dataRecord(tx, name) !== undefined) return 'a service has mounted it, and may have written to it';
   const isOfSwarm = isAside
     ? isUndoTarget || instance?.labels[OLD_COPY_LABEL] !== undefined
-    : isOutdated || departure?.cause === CopyCause.SCALING;
+    : isOutdated || departure?.cause === CopyCause.SCALING || copy.predecessorId !== undefined;
   const otherWrites = departure?.cause === CopyCause.OTHER_WRITER ? 'some' : 'none';
   const verdict = judgeDeletion({ origin: isOfSwarm ? 'given' : 'unknown', otherWrites });
   return verdict.action === 'delete' ? undefined : verdict.reason;

@@ -1,5 +1,6 @@
 import { CopyCause, NodeStatus_State, type DataRecord, type FormerCopy, type Node } from '../../../api/index.js';
 import { MINUTE_MS, refusal, runTogether, type Component } from '../../../base/index.js';
+import { isNodeFailure } from '../../../rpc/index.js';
 import { by, runReconciler, type ObjectEvent, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import {
   checkOf,
@@ -11,6 +12,7 @@ import {
   formerCopiesOf,
   homeName,
   isMoving,
+  isStampAhead,
   nodeTrouble,
   putDataRecord,
   recordAfterRejoining,
@@ -96,7 +98,10 @@ export class Stamper implements Component {
     const departure = departureOn(record, nodeId);
     // Scaling up may use the copy of a removed replica again, so that copy is not marked as outdated.
     const movedTo = departure?.cause === CopyCause.SCALING ? undefined : home;
-    await new RemoteVolume(volume, nodeId, this.deps, signal).stamp(movedTo, departure);
+    const remote = new RemoteVolume(volume, nodeId, this.deps, signal);
+    // A mark that the record does not know of is the only trace of the way to the newest files, so it stays.
+    const isOwnMove = departure?.cause === CopyCause.MOVE && !departure.isDiscontinued;
+    if (isOwnMove || !(await hasStampAhead(remote, record))) await remote.stamp(movedTo, departure);
     await store.update((tx) => {
       const current = dataRecord(tx, volume);
       if (current?.nodeId !== record.nodeId || !nodesToReconcile(current).includes(nodeId)) return;
@@ -118,6 +123,18 @@ export class Stamper implements Component {
         if (next !== undefined && next !== record) putDataRecord(tx, random, next);
       }
     });
+  }
+}
+
+/** Asks the node for its copy, and applies {@link isStampAhead}. */
+async function hasStampAhead(remote: RemoteVolume, record: DataRecord): Promise<boolean> {
+  const { volume, nodeId } = remote;
+  try {
+    const { volumes } = await remote.ask({ case: 'list', value: true }, '', [volume]);
+    return volumes.some((one) => one.name === volume && isStampAhead(record, { ...one, nodeId }));
+  } catch (error) {
+    if (isNodeFailure(error, 'unsupported')) return false;
+    throw error;
   }
 }
 

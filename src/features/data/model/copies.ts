@@ -26,7 +26,7 @@ const NO_SIGHTS: CopySights = { instances: [], answeredNodeIds: new Set() };
 const BREAKS: readonly (CopyCause | undefined)[] = [CopyCause.RESTORE, CopyCause.UNDO, CopyCause.ASSIGN];
 
 /** A copy, and what its node has listed. A copy on a node that has not answered has no instance, nor has a folder. */
-export type KnownCopy = DataCopy & Pick<FoundCopy, 'isSuccessor'> & { readonly instance: VolumeInstance | undefined };
+export type KnownCopy = DataCopy & Pick<FoundCopy, 'predecessorId'> & { readonly instance: VolumeInstance | undefined };
 
 /** One volume and its copies. */
 interface Family {
@@ -72,7 +72,7 @@ export function holdsLatestFiles({ name, volume, isOutdated, standing }: DataCop
 
 function describe(copy: FoundCopy, family: Family): KnownCopy {
   const { volume, record } = family;
-  const { kind, name, nodeId, departure, isOutdated, former } = copy;
+  const { kind, name, nodeId, departure, isOutdated, former, predecessorId } = copy;
   const isFolder = kind === DataCopy_Kind.DIRECTORY;
   const instance = isFolder ? undefined : copy.instance;
   const { labels = {}, hasDriver = false, directory = '' } = copy.instance ?? {};
@@ -94,7 +94,7 @@ function describe(copy: FoundCopy, family: Family): KnownCopy {
     sizeBytes: instance?.details?.sizeBytes,
     ...judge(copy, family),
   });
-  return { ...described, instance, ...(copy.isSuccessor === true && { isSuccessor: true }) };
+  return { ...described, instance, ...(predecessorId !== undefined && { predecessorId }) };
 }
 
 /** Whether the current copy may have only what it got from another one. */
@@ -116,8 +116,10 @@ function judge(copy: FoundCopy, family: Family): Pick<DataCopy, 'standing' | 'co
       `the ${isOutdated ? 'earlier' : 'current'} files of ${family.volume}, whose volume was removed there`,
     );
   if (instance?.details?.isEmpty === true) return { standing: CopyStanding.CONTAINED, content: 'no files' };
-  if (copy.isSuccessor === true)
-    return unknown(`the newer files that have taken the place of those on ${homeOf(copy, family)}`);
+  if (copy.predecessorId !== undefined) {
+    const predecessor = hostnameOf({ nodeId: copy.predecessorId }, family);
+    return unknown(`the newer files that have taken the place of those on ${predecessor}`);
+  }
   const { cause } = departure;
   // A label says what was set aside, but not whether another copy has the same.
   if (kind === DataCopy_Kind.ASIDE && (former === undefined || cause === CopyCause.MOVE))
@@ -180,7 +182,7 @@ function homeOf({ instance }: FoundCopy, { tx, record }: Family): string {
   return record === undefined ? (instance?.movedTo ?? '') : homeName(record, tx.get('node', record.nodeId));
 }
 
-function hostnameOf({ nodeId, former }: FoundCopy, { tx, record }: Family): string {
+function hostnameOf({ nodeId, former }: Pick<FoundCopy, 'nodeId' | 'former'>, { tx, record }: Family): string {
   const remembered = nodeId === record?.nodeId ? record.hostname : former?.hostname;
   return tx.get('node', nodeId)?.description?.hostname || remembered || nodeId;
 }

@@ -4,6 +4,7 @@ import {
   create,
   DepartureSchema,
   FormerCopySchema,
+  msFromTimestamp,
   timestampFromMs,
   type DataRecord,
   type Departure,
@@ -60,6 +61,18 @@ export function departureOn(record: DataRecord, nodeId: string): Departure | und
   const former = record.formerCopies.find((one) => isAt(one, { nodeId, name: record.volume }));
   if (former?.departure?.cause !== CopyCause.MOVE) return former?.departure;
   return { ...former.departure, isDiscontinued: former.lineId !== record.lineId };
+}
+
+/**
+ * Whether the copy's stamp tells of a departure that the record does not know, as after the swarm was restored from an
+ * earlier backup. The stamp is right then: it names the node that really got the files.
+ */
+export function isStampAhead(record: DataRecord, instance: VolumeInstance): boolean {
+  const former = record.formerCopies.find((one) => isAt(one, instance));
+  // Without a stamp id, tasks may have used the copy in spite of its mark.
+  if (former?.departure?.at === undefined || former.stampId === '') return false;
+  if (instance.movedTo === '' || instance.departure?.at === undefined) return false;
+  return msFromTimestamp(instance.departure.at) !== msFromTimestamp(former.departure.at);
 }
 
 /**

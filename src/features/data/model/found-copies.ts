@@ -11,9 +11,9 @@ import {
 } from '../../../api/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { checkOf, moveTarget, wasRemoved } from './data-record.js';
+import { checkOf, homeName, moveTarget, wasRemoved } from './data-record.js';
 import { byLastUse, nodesUsing, servicesOf, tasksOfVolume } from './data-records.js';
-import { departure, formerCopiesOf, isAt } from './former-copies.js';
+import { departure, formerCopiesOf, isAt, isStampAhead, undoPlaceOf } from './former-copies.js';
 import { COPY_LABEL, OLD_COPY_LABEL } from './labels.js';
 import { asideTimeMs, isAsideName, RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 import { isSetAside, type CopySights, type VolumeInstance } from './seen-volumes.js';
@@ -30,8 +30,13 @@ export interface FoundCopy {
   readonly instance?: VolumeInstance;
   /** What the volume's record remembers of it. */
   readonly former?: FormerCopy | undefined;
-  /** It has taken the place of the recorded copy, and the record is older than that: see {@link successorAmong}. */
-  readonly isSuccessor?: boolean;
+  /** The node whose copy this one has replaced, if only the stamps know that: see {@link successorAmong}. */
+  readonly predecessorId?: string;
+}
+
+interface Succession {
+  readonly instance: VolumeInstance;
+  readonly predecessorId: string;
 }
 
 /** Finds the copies that nodes have listed, and those that the store expects on the nodes that have not answered. */
@@ -53,7 +58,7 @@ export function findCopies(
     if (isSetAside(instance)) return [asideCopy(tx, instance, record)];
     const isBeingFilled = record !== undefined && moveTarget(record) === nodeId;
     if (name !== volume || isBeingFilled || COPY_LABEL in labels) return [];
-    return [instance === successor ? successorCopy(instance) : unusedCopy(instance, record), ...folder];
+    return [instance === successor?.instance ? successorCopy(successor) : unusedCopy(instance, record), ...folder];
   });
   // Nodes do not list an anonymous volume until it has a stamp.
   const mayBeUnlisted = isAnonymousName(volume) && !(record && checkOf(record)?.stampId);
@@ -97,34 +102,62 @@ function currentNodesOf(
 }
 
 /**
- * The copy that has taken the place of the recorded one without the record's knowledge, as when the swarm is restored
- * from an earlier backup. The stamp of each outdated copy names the next node, so this follows them to the last one.
+ * The copy that has taken the place of another without the record's knowledge, as when the swarm is restored from an
+ * earlier backup. The other is the recorded copy, or else the one to which an undo would return.
  */
 function successorAmong(
   tx: ReadTransaction,
   record: DataRecord,
   instances: readonly VolumeInstance[],
-): VolumeInstance | undefined {
+): Succession | undefined {
   const copies = instances.filter(({ name }) => name === record.volume);
   const recorded = copies.find(({ nodeId }) => nodeId === record.nodeId);
-  const unvisited = new Set(copies.filter((copy) => copy !== recorded));
-  let hostname = recorded?.movedTo ?? checkOf(record)?.movedTo;
-  while (hostname) {
-    const [next, ...namesakes] = [...unvisited].filter(
-      ({ nodeId }) => tx.get('node', nodeId)?.description?.hostname === hostname,
-    );
-    if (next === undefined || namesakes.length > 0) return undefined;
-    if (next.movedTo === '') return next;
-    unvisited.delete(next);
-    hostname = next.movedTo;
+  const others = copies.filter((copy) => copy !== recorded);
+  const movedTo = recorded?.movedTo ?? checkOf(record)?.movedTo;
+  if (movedTo) {
+    const last = followMarks(tx, movedTo, others).at(-1);
+    return last?.movedTo === '' ? { instance: last, predecessorId: record.nodeId } : undefined;
   }
-  return undefined;
+  const undoPlace = undoPlaceOf(record);
+  const replaced = undoPlace && others.find((copy) => isAt(copy, undoPlace));
+  if (replaced === undefined || !isStampAhead(record, replaced)) return undefined;
+  const last = followMarks(
+    tx,
+    replaced.movedTo,
+    others.filter((copy) => copy !== replaced),
+  ).at(-1);
+  if (last === undefined) return undefined;
+  // The restore has marked the copies on all earlier nodes, also one that a later move has put there.
+  const isMarkedByRestore =
+    last.movedTo === homeName(record, tx.get('node', record.nodeId)) &&
+    !record.formerCopies.some(({ stampId }) => stampId === last.stampId);
+  return last.movedTo === '' || isMarkedByRestore ? { instance: last, predecessorId: replaced.nodeId } : undefined;
+}
+
+/** The stamp of each outdated copy names the next node. Returns the copies along that way, as far as it is certain. */
+function followMarks(
+  tx: ReadTransaction,
+  hostname: string,
+  copies: readonly VolumeInstance[],
+): readonly VolumeInstance[] {
+  const [next, ...namesakes] = copies.filter(
+    ({ nodeId }) => tx.get('node', nodeId)?.description?.hostname === hostname,
+  );
+  if (hostname === '' || next === undefined || namesakes.length > 0) return [];
+  return [
+    next,
+    ...followMarks(
+      tx,
+      next.movedTo,
+      copies.filter((copy) => copy !== next),
+    ),
+  ];
 }
 
 /** What the record remembers of that node is about earlier files, so none of it applies. */
-function successorCopy(instance: VolumeInstance): FoundCopy {
+function successorCopy({ instance, predecessorId }: Succession): FoundCopy {
   const why = departure(CopyCause.UNKNOWN, undefined);
-  return { ...currentCopy(instance.name, instance.nodeId), instance, departure: why, isSuccessor: true };
+  return { ...currentCopy(instance.name, instance.nodeId), instance, departure: why, predecessorId };
 }
 
 /** The node of the last task of each replica, so that a stopped service keeps its copies. */
@@ -184,7 +217,8 @@ function unusedCopy(instance: VolumeInstance, record: DataRecord | undefined): F
   const former =
     formers.find((one) => !isUsedAgain && one.name === name && one.stampId !== '' && one.stampId === stampId) ??
     formers.find((one) => isAt(one, instance) && (mayBeRecorded || one.departure?.cause === CopyCause.SCALING));
-  const stored = former?.departure ?? instance.departure ?? departure(CopyCause.UNKNOWN, undefined);
+  const recordedDeparture = record !== undefined && isStampAhead(record, instance) ? undefined : former?.departure;
+  const stored = recordedDeparture ?? instance.departure ?? departure(CopyCause.UNKNOWN, undefined);
   // Only the source of a move gets a fingerprint, so that proves a move which an earlier release has not recorded.
   const otherWrites = details?.otherWrites ?? 'unknown';
   const hasFingerprint = movedTo !== '' && otherWrites !== 'unknown';
