@@ -55,6 +55,22 @@ describe('a node that joins again', () => {
     expect(swarm.found('shop_pg')).toContain('later');
   });
 
+  it('has an old copy that can be pruned, if it was lost as the target of a move', async () => {
+    const { swarm, run, rejoin, standings } = await begin();
+    const { volumes } = swarm.home.executor.localVolumes;
+    await run('data move shop_pg --to w3');
+    const move = swarm.begin('data move shop_pg --to w2 --replace');
+    await swarm.until('the copy has begun', () => volumes.has('shop_pg') && !volumes.get('shop_pg')?.stamp);
+    await swarm.lose(swarm.home);
+    expect((await move.end()).code).toBe(1);
+    await run('node rm w2');
+    await rejoin();
+    expect((await swarm.run('data move shop_pg --to w2')).err).toContain('w2 has shop_pg already');
+    expect(await standings()).toEqual(['shop_pg w2 UNKNOWN']);
+    expect((await run('data prune --yes')).said).toContain('keep shop_pg on w2');
+    expect((await run('data prune shop_pg --node w2 --yes')).said).toContain('deleted shop_pg on w2');
+  });
+
   it('loses nothing by an assignment to it', async () => {
     const { swarm, run, rejoin, standings } = await begin();
     await swarm.lose(swarm.home);

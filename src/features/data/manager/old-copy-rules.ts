@@ -19,6 +19,7 @@ import { argv, commandLine, HOUR_MS, type Argv } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
+  DATA_MOVE_LABEL,
   dataRecord,
   homeName,
   isAt,
@@ -105,7 +106,9 @@ function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolea
   if (isOutdated || departure?.cause !== CopyCause.UNKNOWN) return true;
   // Only its name ties it to the volume. It may be a replica's, or belong to somebody else.
   if (instance === undefined || instance.hasDriver) return false;
-  return record === undefined ? hasCurrent : instance.labels[NAMESPACE_LABEL] === record.stack;
+  if (record === undefined) return hasCurrent;
+  // The label of the stack is not enough, because the stack may have been renamed since a move created the volume.
+  return instance.labels[NAMESPACE_LABEL] === record.stack || DATA_MOVE_LABEL in instance.labels;
 }
 
 function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowMs: number): OldCopy {
