@@ -149,6 +149,17 @@ describe('a node that returns after a restore', () => {
   });
 });
 
+it('names every node that must be back for the undo that it advises', async () => {
+  const { swarm, run } = await begin();
+  await run('data move shop_pg --to w3');
+  await swarm.lose(swarm.home);
+  await swarm.lose(swarm.spare);
+  await run('node rm w3 --force');
+  expect((await run('data restore --stack shop --allow-empty --yes')).said).toMatch(
+    /to return to it when w2 is back and w3 has joined again: swarmctl data restore shop_.* --undo/,
+  );
+});
+
 describe('a swarm that is restored from before a move', () => {
   const NEWER = /warning: w3 has newer files of shop_pg than w2: .* swarmctl data assign shop_pg --node w3/;
 

@@ -18,6 +18,7 @@ import {
   lossOf,
   whenNodeReturns,
   withLastUse,
+  type LossAdvice,
 } from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
@@ -51,6 +52,7 @@ export function lossesOfRestore(
   volumes: readonly RestoredVolume[],
   copies: readonly DataCopy[],
 ): DataLoss[] {
+  const advice = undoAdvice(tx, volumes, copies);
   const losses = volumes
     .flatMap((restored) => {
       const { volume, nodeId, incoming, aside } = placeOf(restored);
@@ -58,7 +60,9 @@ export function lossesOfRestore(
         (copy) => incoming !== '' && copy.name === volume && copy.nodeId === nodeId && copy.departure !== undefined,
       );
       return [
-        ...currentCopies(volume, copies).map((copy) => lossOfCurrent(tx, mode, restored, copy, volumes)),
+        ...currentCopies(volume, copies).map((copy) =>
+          lossOfCurrent(tx, mode, restored, copy, { all: volumes, advice }),
+        ),
         ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`)),
       ];
     })
@@ -96,7 +100,7 @@ function lossOfCurrent(
   mode: RestoreMode,
   restored: RestoredVolume,
   copy: DataCopy,
-  all: readonly RestoredVolume[],
+  { all, advice }: { readonly all: readonly RestoredVolume[]; readonly advice: LossAdvice },
 ) {
   const { nodeId, incoming, aside, isHomeRejoined } = placeOf(restored);
   const isInPlace = copy.nodeId === nodeId;
@@ -106,12 +110,6 @@ function lossOfCurrent(
   const why = withLastUse(tx, copy.volume, departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs));
   const standing = why.mayBeUnchanged ? CopyStanding.UNKNOWN : copy.standing;
   const told = isUndo || backupMs !== undefined ? { ...copy, standing, content: contentOfCause(why) } : copy;
-  // One command for all volumes, because each undo of a volume would undo the last one for its companions.
-  const names = all.filter(keepsEarlierFiles).map((one) => placeOf(one).volume);
-  const advice = {
-    text: copy.isSeen ? 'to return to it afterwards' : `to return to it ${whenNodeReturns(tx, copy)}`,
-    command: commandLine(argv`swarmctl data restore ${names} --undo`),
-  };
   if (!isInPlace) return lossOf(told, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', advice);
   const outcome = `will be set aside as ${aside}`;
   if (!isHomeRejoined) return lossOf(told, DataLoss_Fate.SET_ASIDE, outcome, advice);
@@ -119,6 +117,19 @@ function lossOfCurrent(
   const assign = commandLine(argv`swarmctl data assign ${rejoined} --node ${copy.hostname}`);
   const needless = `. ${copy.hostname} has joined again with this volume, so instead of a restore you can run ${assign}`;
   return lossOf(told, DataLoss_Fate.SET_ASIDE, outcome + needless, advice);
+}
+
+/**
+ * One command for all volumes, because each undo of a volume would undo the last one for its companions. So it needs
+ * the nodes of all of them.
+ */
+function undoAdvice(tx: ReadTransaction, volumes: readonly RestoredVolume[], copies: readonly DataCopy[]): LossAdvice {
+  const names = volumes.filter(keepsEarlierFiles).map((one) => placeOf(one).volume);
+  const unseen = names.flatMap((name) => currentCopies(name, copies)).filter(({ isSeen }) => !isSeen);
+  return {
+    text: `to return to it ${unseen.length === 0 ? 'afterwards' : whenNodeReturns(tx, ...unseen)}`,
+    command: commandLine(argv`swarmctl data restore ${names} --undo`),
+  };
 }
 
 /** Whether `--undo` will have something to return to. */

@@ -78,8 +78,10 @@ export function replacementLoss(copy: DataCopy, isKept: boolean): DataLoss | und
   return lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted');
 }
 
-/** What must happen before a copy that is out of reach can be used, such as `when node1 is back`. */
-export function whenNodeReturns(tx: ReadTransaction, { nodeId, hostname }: DataCopy): string {
-  const isRemoved = tx.get('node', nodeId) === undefined;
-  return `when ${hostname} ${isRemoved ? 'has joined again' : 'is back'}`;
+/** What must happen before copies that are out of reach can be used, such as `when node1 is back`. */
+export function whenNodeReturns(tx: ReadTransaction, ...copies: readonly DataCopy[]): string {
+  const returns = copies.map(
+    ({ nodeId, hostname }) => `${hostname} ${tx.get('node', nodeId) === undefined ? 'has joined again' : 'is back'}`,
+  );
+  return `when ${[...new Set(returns)].sort().join(' and ')}`;
 }
