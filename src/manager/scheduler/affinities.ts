@@ -97,6 +97,16 @@ export class Affinities {
     }
   }
 
+  /** The nodes that have their own copy of a volume of the task. After an error, no node is preferred. */
+  nodesWithCopies(task: Task): readonly string[] {
+    try {
+      return this.data.nodesWithCopies(task);
+    } catch (error) {
+      this.fail(error);
+      return [];
+    }
+  }
+
   fail(error: unknown): void {
     containBug(this.supervisor, 'placement', error);
     this.hasFailed = true;

@@ -192,8 +192,8 @@ function assignAsBefore(state: ClusterState, task: Task): Assignment | undefined
  * its slot's last task if it can. Those that are left then get the copies that no replica uses.
  */
 function assignToCopies(state: ClusterState, tasks: readonly Task[], { nowMs }: PlacingContext): readonly Assignment[] {
-  const { data } = state.affinities;
-  const replicas = tasks.filter((task) => data.nodesWithCopies(task).length > 0);
+  const { affinities } = state;
+  const replicas = tasks.filter((task) => affinities.nodesWithCopies(task).length > 0);
   const toUnusedCopy = (task: Task, nodeIds: readonly string[]) => {
     const pipeline = state.pipeline(task);
     const suits = (info: NodeInfo): boolean =>
@@ -208,7 +208,7 @@ function assignToCopies(state: ClusterState, tasks: readonly Task[], { nowMs }: 
   const asBefore = replicas.flatMap((task) => toUnusedCopy(task, [state.homes.of(task) ?? '']));
   const placed = new Set(asBefore.map(({ task }) => task));
   const others = replicas.filter((task) => !placed.has(task));
-  return [...asBefore, ...others.flatMap((task) => toUnusedCopy(task, data.nodesWithCopies(task)))];
+  return [...asBefore, ...others.flatMap((task) => toUnusedCopy(task, affinities.nodesWithCopies(task)))];
 }
 
 /**
