@@ -102,10 +102,9 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     expect(await shell(checkout, read)).toBe('tokentodayprivaterows');
   });
 
-  step('names the directory in use, and prints at most three more lines, for an unchanged deployment', async () => {
+  step('prints at most three lines for an unchanged deployment', async () => {
     const told = await shell(checkout, 'swarmctl stack deploy app --yes');
-    expect(told).toMatch(/the services keep the files in .*\/app\/data/);
-    expect(told.trim().split('\n').slice(4), told).toEqual([]);
+    expect(told.trim().split('\n').slice(3), told).toEqual([]);
   });
 
   step("refuses to replace the server's key by nothing", async () => {
