@@ -461,12 +461,13 @@ describe('a new leader', () => {
     };
   }
 
-  it('deletes tasks whose service does not exist', async () => {
+  it('marks tasks for removal whose service does not exist', async () => {
     await cluster.store.update((tx) => tx.create('task', storedTask('t', { serviceId: 'gone' })));
     await cluster.store.update((tx) => tx.create('task', storedTask('free', { serviceId: '' })));
     start();
     await cluster.clock.settle();
-    expect(cluster.tasks().map((task) => task.id)).toEqual(['free']);
+    const marked = cluster.tasks().filter((task) => task.desiredState === TaskState.REMOVE);
+    expect(marked.map((task) => task.id)).toEqual(['t']);
   });
 
   it('restarts what failed and what is on lost nodes', async () => {
