@@ -26,6 +26,7 @@ export * from './id.js';
 export * from './ip.js';
 export * from './json.js';
 export * from './logger.js';
+export * from './path.js';
 export * from './random.js';
 export * from './remedy.js';
 export * from './scratch.js';

@@ -24,14 +24,13 @@ import {
   type Service,
   type Task,
 } from '../../../src/api/index.js';
-import { NEVER } from '../../../src/base/index.js';
+import { isWithin, NEVER } from '../../../src/base/index.js';
 import type { DockerCommand } from '../../../src/features/compose/client/docker-command.js';
 import { processDocker } from '../../../src/platform/docker-command/process-docker.js';
 import { Session } from '../../../src/cli/swarmctl/session.js';
 import { conflictNotes } from '../../../src/client/text/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { prepareFolders } from '../../../src/executors/docker/volumes/folder-volumes.js';
-import { isWithin } from '../../../src/features/compose/model/mounts.js';
 import { DATA_MOVE_LABEL, dataRecords, localVolumesOf, putDataRecord } from '../../../src/features/data/model/index.js';
 import { folderServices } from '../../../src/features/folders/manager/index.js';
 import { revisionsOf } from '../../../src/features/stacks/model/index.js';

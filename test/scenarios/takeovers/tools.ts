@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 
+import { isWithin } from '../../../src/base/index.js';
 import type { DockerCommand, DockerResult } from '../../../src/features/compose/client/docker-command.js';
-import { isWithin } from '../../../src/features/compose/model/mounts.js';
 import { emptyEntry, type LocalFile } from '../../../src/features/compose/model/project-disk.js';
 import type { ImageSource } from '../../../src/features/images/client/image-source.js';
 import type { SimMachine } from '../../../src/sim/machine.js';

@@ -7,7 +7,7 @@ import {
   type ComposeContainer,
   type ContainerDetails_ReplacedPath,
 } from '../../../api/index.js';
-import { isWithin } from '../../../features/data/model/index.js';
+import { isWithin } from '../../../base/index.js';
 import { mountPointsOf, pathsBelow } from '../../../platform/system/mount-points.js';
 
 interface RunningContainer extends Pick<ComposeContainer, 'id' | 'directory'> {

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { msFromTimestamp } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { SINCE_0_12 } from '../../../specs/abilities.js';
 import type { Connection } from '../../connection.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
@@ -9,7 +10,6 @@ import { managersHave } from '../model/defaults.js';
 import { configsOfBinds, earlierInConfig, earlierInVolumes } from '../model/earlier-files.js';
 import { bindsOf, containersOfStack, type Bind, type ProjectPaths } from '../model/folder-roots.js';
 import { missingFiles } from '../model/missing-files.js';
-import { isWithin } from '../model/mounts.js';
 import type { ProjectDisk } from '../model/project-disk.js';
 import type { Project } from '../model/project.js';
 

@@ -1,11 +1,10 @@
 import { delimiter, dirname, join, relative, resolve } from 'node:path';
 import { valueMask, type StackVariable } from '../../../api/index.js';
-import { decodeText, invalid } from '../../../base/index.js';
+import { decodeText, invalid, isWithin } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
 import type { KnownVariables } from '../../variables/client/stored-variables.js';
 import { DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
-import { isWithin } from '../model/mounts.js';
 import { withOnlyService } from '../model/named-services.js';
 import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
 import {

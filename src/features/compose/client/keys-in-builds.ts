@@ -1,7 +1,7 @@
 import { relative, resolve } from 'node:path';
+import { isWithin } from '../../../base/index.js';
 import { SECRET_FILE } from '../../backups/model/index.js';
 import { covers, isIgnored, readIgnoreList } from '../model/ignore-list.js';
-import { isWithin } from '../model/mounts.js';
 import type { Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 

@@ -1,4 +1,5 @@
 import type { DataLoss } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { findImage } from '../../images/client/push.js';
 import { checkHostPaths } from '../model/as-preview.js';
 import { localImagesOf, withBuildersFirst, type BuiltImages } from '../model/builds.js';
@@ -6,7 +7,7 @@ import { withExternalNetworks } from '../model/closed-ports.js';
 import { describeProject } from '../model/found-projects.js';
 import { checkLeader, checkUsersImages } from '../model/leader.js';
 import { noteLeftVolumes } from '../model/left-behind.js';
-import { isWithin, withNamedVolumes } from '../model/mounts.js';
+import { withNamedVolumes } from '../model/mounts.js';
 import { checkNameLengths } from '../model/name-lengths.js';
 import { withNamedServices } from '../model/named-services.js';
 import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';

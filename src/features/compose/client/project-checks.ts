@@ -1,10 +1,9 @@
 import { msFromTimestamp, taskState, TaskState, type StackItem } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { checkPorts, refusalText } from '../../inventory/model/port-conflicts.js';
 import { newPortUses } from '../../inventory/model/port-uses.js';
 import { swarmctlFor } from '../../manager-address.js';
-import { isWithin } from '../model/mounts.js';
 import { deployedAs, type DeployTarget } from '../model/placement.js';
 import { isJob, namedServicesOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';

@@ -1,4 +1,4 @@
-import { Code, isSwarmError, refusal } from '../../../base/index.js';
+import { Code, isSwarmError, isWithin, refusal } from '../../../base/index.js';
 import { listCopies } from '../../data/client/copies.js';
 import { DIRECTORY_LABEL } from '../../data/model/index.js';
 import { checkFoldersUnused } from '../model/as-preview.js';
@@ -9,7 +9,7 @@ import { withFolders, type BoundFolder, type WithFolders } from '../model/folder
 import { formerFolderVolumes } from '../model/former-names.js';
 import { withLinkedNames } from '../model/linked-folders.js';
 import type { EngineInventory } from '../model/local-data.js';
-import { hostPathsOf, isWithin } from '../model/mounts.js';
+import { hostPathsOf } from '../model/mounts.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
 import { namedServicesOf, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';

@@ -1,12 +1,11 @@
 import { join, relative, resolve, sep } from 'node:path';
 import { Deployment_Origin, needsNewerLeader, type StackVariable } from '../../../api/index.js';
-import { decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { decodeText, encodingOf, invalid, isWithin } from '../../../base/index.js';
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
 import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
-import { isWithin } from '../model/mounts.js';
 import { parseProject, type Named } from '../model/project.js';
 import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';

@@ -1,8 +1,8 @@
+import { isWithin } from '../../../base/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { BACKUP_LABEL, BACKUP_OF_LABEL, seriesOf, serviceNameFor, TURN_SECONDS } from '../../backups/model/index.js';
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX } from '../../jobs/manager/index.js';
-import { isWithin } from '../model/mounts.js';
 import { namedServicesOf, type Project, type ProjectService } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 

@@ -1,4 +1,5 @@
 import type { AdoptedProject } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { leadsTo } from '../../adoption/model/handback-mappings.js';
 import { cleanPath } from '../../data/model/index.js';
@@ -6,7 +7,7 @@ import { projectPath } from '../../folders/model/folder-names.js';
 import { managersHave } from './defaults.js';
 import { bindsOf, type ProjectPaths } from './folder-roots.js';
 import { HERE } from './folder-settings.js';
-import { isWithin, localVolumesOf, volumeKeyFor } from './mounts.js';
+import { localVolumesOf, volumeKeyFor } from './mounts.js';
 import { noteNodeFiles, type CheckoutPaths, type KeptMount } from './node-files.js';
 import { mountedPayloads } from './payloads.js';
 import {

@@ -8,7 +8,7 @@ import {
   type ContainerDetails,
   type ContainerDetails_ComposeFile,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
@@ -17,7 +17,6 @@ import { repositoryFor } from './builds.js';
 import { bindsOf } from './folder-roots.js';
 import { settingsText } from './folder-settings.js';
 import type { FoundProject } from './found-projects.js';
-import { isWithin } from './mounts.js';
 import { digestAt, digestInCheckout, hasFilesAt, type CheckoutPaths } from './node-files.js';
 import { isGlobal, isJob, replicasOf, type Mount, type NamedService, type Project } from './project.js';
 import type { Remarks } from './remarks.js';

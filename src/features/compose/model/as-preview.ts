@@ -1,4 +1,4 @@
-import { isObject } from '../../../base/index.js';
+import { isObject, isWithin } from '../../../base/index.js';
 import { isTimeZoneFile } from '../../../specs/time-zone-files.js';
 import { BACKUP_LABEL, BACKUP_OF_LABEL, serviceNameFor } from '../../backups/model/index.js';
 import { volumeStorage } from '../../data/model/index.js';
@@ -8,7 +8,6 @@ import { HOST_LABEL } from '../../proxy/model/index.js';
 import type { Bind } from './folder-roots.js';
 import { FOLDERS_KEY } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
-import { isWithin } from './mounts.js';
 import {
   mapValues,
   namedServicesOf,

@@ -1,12 +1,11 @@
 import { posix } from 'node:path';
 import type { ListedFile, SentFolder } from '../../../api/index.js';
-import { compareTexts } from '../../../base/index.js';
+import { compareTexts, isWithin } from '../../../base/index.js';
 import { digestOfContent } from '../../data/model/sent-files.js';
 import type { FileChange } from '../../folders/model/changes.js';
 import { projectPath } from '../../folders/model/folder-names.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { settingText, type ProjectLocation } from './folder-settings.js';
-import { isWithin } from './mounts.js';
 import { emptyEntry, isSamePlace, type FoundFile, type LocalFile, type ProjectDisk } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 

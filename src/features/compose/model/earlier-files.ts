@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
 import type { Config, ConfigReference, SentFolder } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { listedFile } from '../../data/model/sent-files.js';
 import { folderOfVolume, keyOfFile } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { EarlierFile, EarlierFiles } from './checkout.js';
 import { containersOfStack, type Bind, type ProjectPaths } from './folder-roots.js';
 import { sourceOfPath } from './folder-settings.js';
-import { isWithin } from './mounts.js';
 import { deployedContainer } from './placement.js';
 
 /**

@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
 import { containerOfSpec, Mount_Type, stackOf, type ComposeContainer, type Service } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { PLACEHOLDER, writtenPath } from '../../folders/model/folder-names.js';
 import { composeContainerOf, engineVolumeOf } from '../../inventory/model/index.js';
 import { mountedAs } from './adoption.js';
@@ -7,7 +8,6 @@ import { hasComposeDefaults } from './defaults.js';
 import { containersOfStack, type FolderFacts, type Root } from './folder-roots.js';
 import { HERE, settingText } from './folder-settings.js';
 import { formerFolderVolume } from './former-names.js';
-import { isWithin } from './mounts.js';
 import { deployedContainer, isSpread, projectNodeIdOf } from './placement.js';
 import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';

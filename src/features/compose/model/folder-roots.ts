@@ -1,9 +1,9 @@
 import { posix } from 'node:path';
 import { containerOfSpec, stackOf, type ContainerSpec, type DataCopy } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { folderOfAnyStack, folderOfVolume, type FolderName } from '../../folders/model/folder-names.js';
 import { sourceOfPath, type FolderSettings, type ProjectLocation } from './folder-settings.js';
 import type { EngineInventory } from './local-data.js';
-import { isWithin } from './mounts.js';
 import type { DeployTarget } from './placement.js';
 import type { FileFacts } from './project-files.js';
 import { namedServicesOf, type Mount, type NamedService, type Project } from './project.js';

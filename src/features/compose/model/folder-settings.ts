@@ -1,6 +1,5 @@
 import { posix } from 'node:path';
-import { isObject } from '../../../base/index.js';
-import { isWithin } from './mounts.js';
+import { isObject, isWithin } from '../../../base/index.js';
 import type { Named, Project } from './project.js';
 import type { Remarks } from './remarks.js';
 

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
@@ -11,7 +11,6 @@ import { resolveNodeDirectory, canBecomeBoundVolume, type NodeDirectory } from '
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
 import type { ExpectedFolder } from './local-data.js';
-import { isWithin } from './mounts.js';
 import type { MountedDirectory } from './outdated-directories.js';
 import { FILES_NOTE, fitsInConfigs, isDeployedAsConfigs } from './project-files.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';

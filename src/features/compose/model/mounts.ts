@@ -1,4 +1,5 @@
-import { COPY_LABEL, isWithin, volumeStorage } from '../../data/model/index.js';
+import { isWithin } from '../../../base/index.js';
+import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import {
   isGlobal,
   mapValues,

@@ -1,11 +1,11 @@
 // The files that a stack keeps using on the server after a takeover, in place of those of the checkout.
 import { posix } from 'node:path';
 import type { AdoptedProject_Bind } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { digestOfFiles } from '../../adoption/model/digests.js';
 import { PLACEHOLDER } from '../../folders/model/folder-names.js';
 import type { ProjectPaths } from './folder-roots.js';
 import { HERE, settingsText, settingText } from './folder-settings.js';
-import { isWithin } from './mounts.js';
 import type { ProjectDisk } from './project-disk.js';
 import type { Remarks } from './remarks.js';
 

@@ -1,10 +1,11 @@
 // When the volume of a folder moves to another node, the host's directory stays as it was. A stack that mounts that
 // directory later, as after it was renamed, would serve outdated files.
 import { Mount_Type, type DataCopy } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { holdsLatestFiles, VolumeUsers } from '../../data/model/index.js';
 import { containersOfStack } from './folder-roots.js';
 import { settingText } from './folder-settings.js';
-import { hostPathsOf, isWithin } from './mounts.js';
+import { hostPathsOf } from './mounts.js';
 import { pinnedNodeOf, type DeployTarget } from './placement.js';
 import { namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';

@@ -14,11 +14,11 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { cached } from '../../../base/index.js';
+import { cached, isWithin } from '../../../base/index.js';
 import { abilityConstraint, CONTAINERS_ABILITY } from '../../../specs/abilities.js';
 import { slotOfVolume, volumePattern } from '../../data/model/index.js';
 import { copiedArchitecturesOf, isBuiltForThisMachine, repositoryFor } from './builds.js';
-import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
+import { hostPathsOf, localVolumesOf } from './mounts.js';
 import { hasAddress } from './ports.js';
 import { isGlobal, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';

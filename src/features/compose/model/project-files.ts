@@ -1,12 +1,13 @@
 import { posix, relative } from 'node:path';
 import { Mount_Type } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
 import { managersHave } from './defaults.js';
-import { hostPathsOf, isWithin, localVolumesOf } from './mounts.js';
+import { hostPathsOf, localVolumesOf } from './mounts.js';
 import {
   deployedContainer,
   deployedPinOf,

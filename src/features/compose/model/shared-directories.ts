@@ -1,14 +1,8 @@
 // On a manager, the folders of a project stay in place. So two stacks from one checkout would write to the same files,
 // although their volumes have different names.
 import { nameOf, type Node, type ServiceSpec } from '../../../api/index.js';
-import {
-  DATA_SHARED_LABEL,
-  directoryMounts,
-  isWithin,
-  overlap,
-  sharesData,
-  type DirectoryMount,
-} from '../../data/model/index.js';
+import { isWithin } from '../../../base/index.js';
+import { DATA_SHARED_LABEL, directoryMounts, overlap, sharesData, type DirectoryMount } from '../../data/model/index.js';
 import type { WithFolders } from './folders.js';
 import type { VolumeHolders } from './local-data.js';
 import { projectNodeIdOf, type DeployTarget } from './placement.js';

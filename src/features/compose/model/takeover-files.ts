@@ -1,7 +1,6 @@
 import { posix } from 'node:path';
 import type { ContainerDetails_ComposeFile } from '../../../api/index.js';
-import { listOf, shellWord } from '../../../base/index.js';
-import { isWithin } from './mounts.js';
+import { isWithin, listOf, shellWord } from '../../../base/index.js';
 import type { Remarks } from './remarks.js';
 
 /** The Compose files on the machine that deploys. */

@@ -1,3 +1,4 @@
+import { isWithin } from '../../../base/index.js';
 import { abilityConstraint, HOOKS_ABILITY } from '../../../specs/abilities.js';
 import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import { PUBLISH_LABEL } from '../../ports/model/index.js';
@@ -12,7 +13,7 @@ import { withGroups } from './groups.js';
 import { hardwareLabels } from './hardware.js';
 import { hostnameOf } from './hostname.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
-import { isWithin, translateMounts } from './mounts.js';
+import { translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
 import { payloadMountsOf } from './payloads.js';
 import { constraintsOf, deployedContainer, namesItsNode, pinnedNodeOf, type DeployTarget } from './placement.js';

@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { mayRunOn } from '../../../specs/constraints.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -119,11 +119,6 @@ export function replacementRefusal(
     `service ${nameOf(user)} mounts ${user.directory} on ${node.description?.hostname ?? nodeId}, and would lose its ` +
     `files: first ${remedy}, or run ${commandLine(argv`swarmctl stack rm ${user.stack}`)}`
   );
-}
-
-/** Whether the path is the directory or lies below it. */
-export function isWithin(path: string, directory: string): boolean {
-  return `${path}/`.startsWith(directory.replace(/\/*$/, '/'));
 }
 
 /** Whether two directories are the same, or one contains the other. */
