@@ -2,7 +2,13 @@
 // although their volumes have different names.
 import { nameOf, type Node, type ServiceSpec } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
-import { DATA_SHARED_LABEL, directoryMounts, overlap, sharesData, type DirectoryMount } from '../../data/model/index.js';
+import {
+  DATA_SHARED_LABEL,
+  directoryMounts,
+  overlap,
+  sharesData,
+  type DirectoryMount,
+} from '../../data/model/index.js';
 import type { WithFolders } from './folders.js';
 import type { VolumeHolders } from './local-data.js';
 import { projectNodeIdOf, type DeployTarget } from './placement.js';
