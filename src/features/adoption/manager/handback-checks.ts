@@ -9,11 +9,9 @@ import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { lossOf } from '../../data/model/index.js';
 import { storedVariables } from '../../variables/model/records.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
+import { DEFAULT_FILES } from '../model/file-flags.js';
 import { variableWarnings } from '../model/handback-variables.js';
 import { unrecordedUses } from './handback-plan.js';
-
-/** The names under which Compose finds its file without flags. */
-const USUAL_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
 
 /**
  * A handback moves volumes to the project's node, and delivers their files to where Compose expects them. That node may
@@ -84,7 +82,7 @@ export async function missingFileWarnings(
   if (!isAdopted || directory === '') return [];
   const node = new RemoteVolume('all', nodeId, deps, signal);
   try {
-    for (const file of [...composeFiles.slice(0, 1), ...USUAL_FILES]) {
+    for (const file of [...composeFiles.slice(0, 1), ...DEFAULT_FILES]) {
       const { envFile } = await node.ask({ case: 'readEnvFile', value: posix.resolve(directory, file) });
       if (envFile.length > 0) return [];
     }

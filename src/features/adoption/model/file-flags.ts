@@ -1,8 +1,15 @@
 import { posix } from 'node:path';
 
-/** The files that Compose finds without flags. */
-const USUAL_FILE = /^(docker-)?compose\.ya?ml$/;
-const USUAL_OVERRIDE = /^(docker-)?compose\.override\.ya?ml$/;
+/**
+ * Without `--file`, Compose reads the first of these files that exists, and the first of `OVERRIDE_FILES` that exists.
+ */
+export const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
+export const OVERRIDE_FILES = [
+  'compose.override.yml',
+  'compose.override.yaml',
+  'docker-compose.override.yml',
+  'docker-compose.override.yaml',
+];
 
 /** A project's folder, and the absolute paths of the files that Compose has read. */
 interface ProjectFiles {
@@ -13,7 +20,8 @@ interface ProjectFiles {
 /** The flags with which Compose, in the project's folder, reads the same files as before. The usual files need none. */
 export function fileFlags(project: ProjectFiles): string[] {
   const [first = '', ...others] = relativeFiles(project);
-  const areUsual = USUAL_FILE.test(first) && others.length <= 1 && others.every((file) => USUAL_OVERRIDE.test(file));
+  const areUsual =
+    DEFAULT_FILES.includes(first) && others.length <= 1 && others.every((file) => OVERRIDE_FILES.includes(file));
   return areUsual ? [] : explicitFileFlags(project);
 }
 

@@ -2,6 +2,7 @@ import { delimiter, dirname, join, relative, resolve } from 'node:path';
 import { valueMask, type StackVariable } from '../../../api/index.js';
 import { decodeText, invalid, isWithin } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
+import { DEFAULT_FILES, OVERRIDE_FILES } from '../../adoption/model/file-flags.js';
 import type { KnownVariables } from '../../variables/client/stored-variables.js';
 import { DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
@@ -46,17 +47,6 @@ export interface BuildFlags {
   readonly pull?: boolean;
   readonly cache?: boolean;
 }
-
-/**
- * Without `--file`, Compose reads the first of these files that exists, and the first of `OVERRIDE_FILES` that exists.
- */
-const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
-const OVERRIDE_FILES = [
-  'compose.override.yml',
-  'compose.override.yaml',
-  'docker-compose.override.yml',
-  'docker-compose.override.yaml',
-];
 
 /**
  * The character that replaces `{` in stored variables when `#withStoredBraces` reads the project a second time. Compose
