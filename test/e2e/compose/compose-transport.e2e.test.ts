@@ -145,7 +145,7 @@ function check(): void {
     const waiting = laptop.begin(
       '--context far service create --name never --image busybox --constraint node.id==none --timeout 3s',
     );
-    await waiting.waitForOutput(/never: /);
+    await waiting.waitForOutput(/> never /);
     link.isSilent = true;
     await waiting.waitForOutput(/gave up waiting/);
     await eventually(async () => expect(waiting.exitCode).toBe(1));
