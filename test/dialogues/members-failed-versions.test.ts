@@ -53,6 +53,21 @@ it('advises to wait if a move is refused because another member is being updated
   expect(await fail('data move v2 --to w4')).toContain('which is starting: try again when that one is healthy');
 });
 
+it('remembers a failed version beyond the history limit of its member', async () => {
+  await run(...members('db:1'), DEPLOY);
+  const before = running().map(({ id }) => id);
+  await run(...members('bad', 3, 'goes-back'), 'deploy --detach', 'advance 2m');
+  const untouched = (): number => running().filter(({ id }) => before.includes(id)).length;
+  expect(untouched()).toBe(2);
+  for (let crashes = 0; crashes < 6; crashes++) {
+    const task = running().find(({ id }) => !before.includes(id))!;
+    world().host(task.nodeId).executor.crash(task.id, 1);
+    await run('advance 1m');
+  }
+  await run('advance 5m');
+  expect(untouched()).toBe(2);
+});
+
 describe('when the member on which a version has failed leaves the group', () => {
   let failed: string;
 

@@ -1,5 +1,9 @@
 import { hasEnded, isRunnable, TaskState, taskState, type Service, type Task } from '../../api/index.js';
 import { staysComplete } from '../../specs/completion.js';
+import { hasStarted } from '../../specs/member-health.js';
+import { memberOf } from '../../specs/members.js';
+import { hasEndedItself } from '../../specs/replicas.js';
+import { sameProgram } from '../../specs/task-dirty.js';
 import { jobIteration } from './mode.js';
 import { lastTask } from './slot.js';
 import { byLastChange } from './task.js';
@@ -27,7 +31,7 @@ export function historyLimit(service: Service, clusterLimit: number): number | u
 
 /**
  * Chooses the tasks of a slot that exceed the limit: ended ones, oldest first. One that has completed the slot stays, or
- * the slot would run again.
+ * the slot would run again. So does a member's last failure in another version, on top of the limit.
  */
 export function planReap(service: Service, tasks: readonly Task[], limit: number | undefined): ReapPlan {
   if (limit === undefined || tasks.length <= limit) return { remove: [], recheck: false };
@@ -35,13 +39,25 @@ export function planReap(service: Service, tasks: readonly Task[], limit: number
   // A failed task that should still run has not been replaced yet. If it were deleted, its orchestrator would miss it.
   const ended = tasks.filter((task) => (hasEnded(task) && !isRunnable(task)) || willNeverRun(task));
   const result = completionOf(service, tasks);
+  const failure = failureOfOtherVersion(service, ended);
   return {
     remove: ended
       .filter((task) => task !== result)
       .sort(byLastChange)
-      .slice(0, over),
+      .slice(0, over)
+      .filter((task) => task !== failure),
     recheck: tasks.length - ended.length > (result === undefined ? 1 : 0),
   };
+}
+
+/** Only this task keeps its version from the other members of a replicated group, whose updates may still wait. */
+function failureOfOtherVersion(service: Service, ended: readonly Task[]): Task | undefined {
+  if (memberOf(service) === undefined) return undefined;
+  return ended
+    .filter((task) => hasStarted(task) && !sameProgram(service.spec?.task, task.spec))
+    .filter((task) => task.wasHealthy !== true || hasEndedItself(task))
+    .sort(byLastChange)
+    .at(-1);
 }
 
 function completionOf(service: Service, [first, ...others]: readonly Task[]): Task | undefined {
