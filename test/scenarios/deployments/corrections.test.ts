@@ -122,3 +122,11 @@ it('does not take over while a service that the file lacks waits for its own mig
   expect(resultOf(await end(takeOver(true)))).toContain('shop is deployed');
   expect(stage.facts.containers.of('shop_jobs')).toEqual([]);
 });
+
+it('warns of a service that the file lacks, also while that waits for the database before its migration', async () => {
+  const { stage, deploy } = await shop({ failureAction: 'ROLLBACK' });
+  await deploy({ workerName: 'jobs', dbRelease: 2, db: 'crashes' });
+  const command = stage.shell.deploy('ci', { file: FIRST_FILE, prune: false, takeOver: false });
+  await stage.until(() => command.exitCode !== undefined, 120_000);
+  expect(command.terminal.out).toMatch(/^service shop_jobs: .* will start after this version of it$/m);
+});

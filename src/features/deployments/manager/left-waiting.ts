@@ -27,17 +27,15 @@ const { CREATED, UPDATED } = DeployedService_Change;
  */
 export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, steps: readonly PlannedStep[]): string {
   const own = services.find((service) => nameOf(service) === name);
-  const wait =
-    own &&
-    waitOf(
-      own,
-      tasks.filter(({ serviceId }) => serviceId === own.id),
-    );
-  const job = services.find((service) => nameOf(service) === wait?.service && isJob(service));
-  const isReplaced = steps.some((step) => step.name === wait?.service && step.action === PlannedStep_Action.UPDATE);
-  return job !== undefined && isReplaced
-    ? `it waits for job ${nameOf(job)}, and will start after this version of it`
-    : '';
+  const ownTasks = tasks.filter(({ serviceId }) => serviceId === own?.id);
+  if (own === undefined || waitOf(own, ownTasks) === undefined) return '';
+  const isReplaced = (job: string): boolean =>
+    steps.some((step) => step.name === job && step.action === PlannedStep_Action.UPDATE);
+  // The wait names only the first obstacle, such as the database before the migration.
+  const job = upstreamOf(own, (one) => services.find((service) => nameOf(service) === one)).find(
+    ({ name, service }) => service !== undefined && isJob(service) && isReplaced(name),
+  );
+  return job === undefined ? '' : `it waits for job ${job.name}, and will start after this version of it`;
 }
 
 /**
