@@ -115,7 +115,11 @@ async function paste(user: CopiesUser, { line, mayFail, loss }: Offer): Promise<
   const { judge } = user.stage;
   const first = await user.run(line);
   // At a terminal the command asks. With the `--yes` that this user adds, the answer is a flag.
-  const { code, text } = first.text.includes('add --allow-empty') ? await user.run(`${line} --allow-empty`) : first;
+  const isEmpty = first.text.includes('add --allow-empty');
+  // Only the move sees a copy of which the leader has no record.
+  const meetsCopy = user.hasUsedCompose && first.code !== 0 && first.text.includes(`swarmctl ${line} --replace`);
+  const consent = isEmpty ? '--allow-empty' : meetsCopy && '--replace';
+  const { code, text } = consent ? await user.run(`${line} ${consent}`) : first;
   // A restore also waits for the other replicas, which may need remedies of their own.
   if (code !== 0 && !mayFail && !text.includes('gave up waiting'))
     judge.breaks('remedy', `"${line}" is printed, but fails: ${text}`);

@@ -56,6 +56,8 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
   readonly seen = { remedies: 0, refusals: 0 };
   stack = PROJECT;
   side: 'stack' | 'compose' = 'stack';
+  /** Whether Compose has had the project. The way back removes the swarm's records, also those of old copies. */
+  hasUsedCompose = false;
   edits: Edits;
   /** Whether the manager is paused, and gets no tasks. */
   sparesManager = false;
@@ -241,6 +243,7 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     const { node, project, directory } = this.home;
     const compose = swarm.compose(node);
     this.side = 'compose';
+    this.hasUsedCompose = true;
     this.habits.note?.(`> docker compose -p ${project} up on ${node}, in ${directory}`);
     await swarm.cluster.wait(compose.up(printed(composeView(this.shape, this.edits), project, directory), directory));
     if (this.shape.kind !== 'own files') return;
