@@ -99,6 +99,14 @@ describe('when the member on which a version has failed leaves the group', () =>
     },
   );
 
+  it('a member that moves keeps its version, also if it fails before it is healthy again', async () => {
+    await run(`service rm ${failed}`, 'nodes w4', 'image db:1 start=5s unhealthy');
+    const service = serviceNameOf(running()[0]!);
+    await run(`data move v${service.at(-1)} --to w4 &`, 'advance 1m', 'interrupt', 'image db:1 start=5s');
+    await run('advance 1m');
+    expect(images()).toEqual(['db:1', 'db:1']);
+  });
+
   it.each([
     ['removes its label', [], (line: string) => line.replace(' com.swarmkit.member-of=db', '')],
     ['scales it to 0', [], (line: string) => `${line} replicas=0`],

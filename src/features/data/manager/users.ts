@@ -22,6 +22,7 @@ import { pinned, pinnedTask, pinOf } from '../../../specs/data-pin.js';
 import { servicesGroupedWith } from '../../../specs/groups.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { MOVE_LABEL, MOVE_REASON_LABEL } from '../../../specs/labels.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
   dataOfTask,
@@ -115,12 +116,16 @@ export function evict(
       if (stored === undefined || !isRunnable(stored)) return;
       if (task.wasHealthy === true && evictWaitingMember(tx, task, nodeId, deps)) return;
       tx.update('task', { ...task, desiredState: TaskState.SHUTDOWN });
-      const mode = tx.get('service', task.serviceId)?.spec?.mode.case;
+      const spec = tx.get('service', task.serviceId)?.spec;
+      const mode = spec?.mode.case;
       const isPerNode = mode === 'global' || mode === 'globalJob';
       const slot = tx.find('task', isPerNode ? by.node(task.nodeId) : by.slot(task.serviceId, task.slot));
       const hasSuccessor = slot.some((other) => other.serviceId === task.serviceId && isRunnable(other));
       if (mode === undefined || hasSuccessor) return;
-      tx.create('task', { ...successorOf(withCurrentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' });
+      const successor = { ...successorOf(withCurrentPlacement(tx, task), deps), nodeId: isPerNode ? task.nodeId : '' };
+      // Without this mark, a member whose update is paused would get the new version if the successor fails to start.
+      const keepsVersion = task.wasHealthy === true && !sameProgram(spec?.task, task.spec);
+      tx.create('task', keepsVersion ? { ...successor, wasHealthy: true } : successor);
     });
   }
 }
