@@ -279,7 +279,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     const before = await versions();
     const services = { db: { mem_limit: '1g' }, sign: { volumes: ['/etc/hostname:/host:ro'] } };
     await writeFile(`${project}/bind.yaml`, JSON.stringify({ services }));
-    expect(await deployAs('ci', 1, `${WITH_REGISTRY} --file bind.yaml`)).toMatch(/shop_sign.*bind mount/);
+    expect(await deployAs('ci', 1, `${WITH_REGISTRY} --file bind.yaml`)).toMatch(/sign\.volumes: a bind mount/);
     expect(await fromLaptop(`--context ci stack deploy blog --yes ${WITH_REGISTRY}`, 1)).toContain('--stack-add blog');
     expect(await fromLaptop('--context ci image push busybox', 1)).toContain('image push needs the role admin');
     expect(await fromLaptop('--context ci cluster backup swarm.backup', 1)).toContain('needs the role admin');
