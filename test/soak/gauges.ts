@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 
 import { spacesOf } from '../support/runner/scratch.js';
 import type { Host } from '../support/traffic/host.js';
@@ -8,6 +8,9 @@ import type { Gauge } from './levels.js';
 export interface HostGauge extends Gauge {
   readonly read: (host: Host) => number | Promise<number>;
 }
+
+/** The event loop and the SQLite files of a thread, which comes and goes with its work. Threads have their own gauge. */
+const OF_FILE_THREAD = /^(anon_inode|pipe):|\.db(-wal|-shm)?$/;
 
 /** A third of a run has 30 deployments, so one thing that each leaves behind is far above the slack of a count. */
 export const GAUGES: readonly HostGauge[] = [
@@ -33,6 +36,7 @@ export const GAUGES: readonly HostGauge[] = [
 function processGauges(program: string, pidOf: (host: Host) => number): readonly HostGauge[] {
   return [
     { name: `${program}: memory, MiB`, slack: 12, hasWaves: true, read: (host) => residentMib(pidOf(host)) },
+    { name: `${program}: threads`, slack: 2, hasWaves: true, read: (host) => threads(pidOf(host)) },
     { name: `${program}: open files`, slack: 4, read: (host) => openFiles(pidOf(host)) },
   ];
 }
@@ -42,8 +46,21 @@ function residentMib(pid: number): number {
   return Math.round(Number(kib) / 1_024);
 }
 
+function threads(pid: number): number {
+  return readdirSync(`/proc/${pid}/task`).length;
+}
+
 function openFiles(pid: number): number {
-  return readdirSync(`/proc/${pid}/fd`).length;
+  const targetOf = (descriptor: string): string[] => {
+    try {
+      return [readlinkSync(`/proc/${pid}/fd/${descriptor}`)];
+    } catch {
+      return [];
+    }
+  };
+  return readdirSync(`/proc/${pid}/fd`)
+    .flatMap(targetOf)
+    .filter((target) => !OF_FILE_THREAD.test(target)).length;
 }
 
 /** Counts the output of a command on the host and in its networks. A network may be removed meanwhile. */

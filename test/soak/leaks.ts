@@ -15,6 +15,7 @@ import type { Host } from '../support/traffic/host.js';
 import { REQUIREMENTS } from '../support/traffic/runner.js';
 import { waitFor } from '../support/lab/wait.js';
 import { ARRAYS_KIB, BUFFERS_KIB, growth, retainedObjects } from './heap.js';
+import { keepShortLog } from './short-log.js';
 
 /** The snapshots stay here, for Chrome's developer tools. */
 const DIRECTORY = `${import.meta.dirname}/../../.tmp/heaps`;
@@ -75,10 +76,7 @@ export function describeLeaks(): void {
 /** Short histories are full after the warm-up. The heartbeat is slow, because a heap snapshot stops its process. */
 async function configure({ docker }: Cluster): Promise<void> {
   await docker.ok(words('swarm update --task-history-limit 1 --dispatcher-heartbeat 1m'));
-  type Swarm = { Version: { Index: number }; Spec: { Raft: object } };
-  const { Version, Spec } = await docker.engine.json<Swarm>('GET', '/swarm');
-  const Raft = { ...Spec.Raft, SnapshotInterval: 50, LogEntriesForSlowFollowers: 1 };
-  await docker.engine.json('POST', `/swarm/update?version=${Version.Index}`, { body: { ...Spec, Raft } });
+  await keepShortLog(docker, 50, 1);
 }
 
 async function replaceTasks({ docker }: Cluster, version: number): Promise<void> {

@@ -18,6 +18,7 @@ import { waitFor } from '../support/lab/wait.js';
 import { GAUGES } from './gauges.js';
 import { describeLeaks } from './leaks.js';
 import { levelsOf, levelsOff } from './levels.js';
+import { keepShortLog } from './short-log.js';
 import { Team } from './team.js';
 
 const MINUTES = Number(process.env['SOAK_MINUTES'] ?? 30);
@@ -88,7 +89,7 @@ describeLeaks();
 async function startManagers(lab: Lab): Promise<Cluster> {
   const cluster = await startEmptyCluster(lab, [SWARMD, SWARMD, SWARMD]);
   const [first, ...others] = cluster.hosts as [Host, ...Host[]];
-  await first.docker.ok(words('swarm update --snapshot-interval 200'));
+  await keepShortLog(first.docker, 100, 50);
   await swarmctl(first.swarmd, words('cluster update --keep-images 2m --keep-logs-size 1MiB'));
   for (const { name, docker } of others) {
     await first.docker.ok(['node', 'promote', name]);
