@@ -165,9 +165,16 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
   /** While the stack was removed, a move may have separated the volumes of a service. */
   async #redeploy(): Promise<Outcome> {
     const outcome = await this.run(`${this.deployment()} --prune --take-over`);
-    const [, node, volume] = /is on (\w+), but its volume (\S+) is on \w+: bring them/.exec(outcome.text) ?? [];
-    if (outcome.code !== 0 && volume !== undefined) await this.run(`data move ${volume} --to ${node} --replace`);
+    const [, node = '', volume] = /is on (\w+), but its volume (\S+) is on \w+: bring them/.exec(outcome.text) ?? [];
+    if (outcome.code !== 0 && volume !== undefined) await this.#moveReplacing(volume, node);
     return outcome;
+  }
+
+  /** `--replace` covers only the named volumes. If others that move along have a copy there, the refusal names them. */
+  async #moveReplacing(volume: string, node: string): Promise<void> {
+    const { text } = await this.run(`data move ${volume} --to ${node} --replace`);
+    const advised = /in their place: swarmctl (.+)/.exec(text)?.[1];
+    if (advised !== undefined) await this.run(advised);
   }
 
   async #makeAndJudge(move: ComposeMove): Promise<void> {
