@@ -242,3 +242,22 @@ it('undoes for a majority of the members what one restore has done, but not what
   await swarm.succeed('data restore ha_db2 --yes');
   expect((await swarm.run(undo)).err).toContain('take the majority');
 });
+
+it('offers the return to a copy only while no other member is on its node', async () => {
+  const groups = await Groups.start(FIXED_PRIMARY, true);
+  const { swarm } = groups;
+  const [restored, other] = [groups.volumeOn('m3'), groups.volumeOn('m2')];
+  const newerCopy = async (): Promise<Finding> => {
+    await swarm.cluster.step(65_000);
+    return (await groups.findings()).find(({ code }) => code === 'data-newer-copy') as Finding;
+  };
+  await groups.paste([`data restore ${restored} --to ${await groups.addManager()}`]);
+  await swarm.cluster.step(20_000);
+  await groups.paste([`data move ${other} --to m3`]);
+  expect((await newerCopy()).action).toContain(`first move ${other} to another node`);
+  expect(commandsOf(await newerCopy())).toEqual([`data prune ${restored} --node m3`]);
+
+  await groups.paste([`data move ${other} --to m2 --replace`]);
+  await groups.paste(commandsOf(await newerCopy()).slice(0, 1));
+  expect(swarm.machineOf(restored).name).toBe('m3');
+});

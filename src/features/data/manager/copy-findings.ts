@@ -3,6 +3,7 @@ import { argv, remedy, type Remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { departedMs } from '../model/found-copies.js';
 import { copiesOf, nodeTrouble } from '../model/index.js';
+import { otherMemberOn } from './member-moves.js';
 import { returnCommand, SPARED_MS } from './old-copy-rules.js';
 
 /**
@@ -17,7 +18,6 @@ export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs
     const isLeftByRestore = kind === DataCopy_Kind.VOLUME && departure?.cause === CopyCause.RESTORE;
     if (!isLeftByRestore || nowMs >= sinceMs + SPARED_MS || nodeTrouble(tx.get('node', nodeId)) !== undefined)
       return [];
-    const command = returnCommand(tx, copy);
     return {
       id: `data-copy:${volume}:${nodeId}`,
       severity: 'note',
@@ -25,12 +25,21 @@ export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs
       subject: volume,
       what: `volume ${volume} on ${hostname} has ${content}`,
       why: 'the tasks use the restored volume, which lacks those writes',
-      ...remedy(command && remedy('to return to that copy:', command), deletionRemedy(record, copy)),
+      ...remedy(returnRemedy(tx, copy), deletionRemedy(record, copy)),
       sinceMs,
       nodeId,
       event: `${sinceMs}`,
     };
   });
+}
+
+function returnRemedy(tx: ReadTransaction, copy: DataCopy): Remedy | undefined {
+  const command = returnCommand(tx, copy);
+  if (command === undefined) return undefined;
+  const other = otherMemberOn(tx, copy.volume, copy.nodeId);
+  return other === undefined
+    ? remedy('to return to that copy:', command)
+    : remedy(`to return to that copy, first move ${other} to another node, because each member needs its own`);
 }
 
 /** `data prune` refuses a volume that is bound to a folder of the host. The nodes are not asked, but the record knows. */

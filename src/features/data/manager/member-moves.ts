@@ -41,6 +41,15 @@ export function checkMembers(
   }
 }
 
+/** The name of the member with which the member of this volume would share the node. */
+export function otherMemberOn(tx: ReadTransaction, volume: string, nodeId: string): string | undefined {
+  for (const { members, placements } of groupsAffectedBy(tx, new Map([[volume, nodeId]]), new Map())) {
+    const objection = objectionTo({ stops: [], placements }, members);
+    if (objection?.kind === 'shared node') return objection.other.name;
+  }
+  return undefined;
+}
+
 /** Warns if an assignment would stop a member that its group needs. It is the last resort, so it is not refused. */
 export function neededMemberWarnings(
   tx: ReadTransaction,
