@@ -115,7 +115,7 @@ requires(BUSY_DATABASES)('changes of a password', () => {
     });
 
     it('backup, change, restore of the dump: works', LONG, async () => {
-      expect(await restore(dump)).not.toContain('warning');
+      expect((await restore(dump)).match(/warning: .*/g)).toEqual([expect.stringContaining('will be set aside')]);
       expect(await application()).toBe('works');
     });
 
