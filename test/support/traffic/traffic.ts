@@ -119,9 +119,14 @@ export class Traffic {
     const empty = (tasks: readonly TaskLine[]): readonly string[] =>
       this.hosts.map(({ name }) => name).filter((name) => !tasks.some(({ Node }) => Node === name));
     let tasks = await waitFor('all tasks to run', () => this.#convergedTasks(this.hosts), WAIT_LIMIT);
-    if (empty(tasks).length > 0) tasks = await this.scale(tasks.length + empty(tasks).length);
-    if (tasks.length > this.hosts.length) tasks = await this.scale(this.hosts.length);
-    if (empty(tasks).length > 0) throw new Error(`no new task of web runs on ${empty(tasks).join(', ')}`);
+    // Scaling down first removes a replica that has crashed lately, even the only one of a host. Each round replaces one.
+    for (let round = 0; round <= this.hosts.length; round++) {
+      if (empty(tasks).length > 0) tasks = await this.scale(tasks.length + empty(tasks).length);
+      if (tasks.length > this.hosts.length) tasks = await this.scale(this.hosts.length);
+    }
+    if (empty(tasks).length === 0) return;
+    const history = await this.cluster.docker.ok(['service', 'ps', '--no-trunc', 'web']);
+    throw new Error(`no new task of web runs on ${empty(tasks).join(', ')}:\n${history}`);
   }
 
   /** The tasks of `web`. Throws unless the manager and the engines of these hosts agree that nothing is left to do. */
