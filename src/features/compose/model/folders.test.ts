@@ -398,15 +398,20 @@ describe('a folder whose volume is bound to another directory of the manager', (
     });
   const other = mkdtempSync(`${base}/`);
 
-  it.each<[string, Partial<Trial>]>([
-    ['is missing here', {}],
-    ['has only a placeholder', { files: { 'data/.gitignore': '*' } }],
-    ['has only files that git tracks', { files: { 'data/app.ini': 'a=1' }, tracked: ['data'] }],
-  ])('names that directory in every deployment if it %s', (_, trial) => {
+  function expectNote(trial: Partial<Trial>): void {
     const { noted, warnings } = deployed(other, trial).remarks;
     expect(noted.filter((note) => !isLasting(note)).map(({ about }) => about)).toContain(other);
     expect(warnings).toEqual([]);
-  });
+  }
+
+  it.each<[string, Partial<Trial>]>([
+    ['is missing here', {}],
+    ['has only a placeholder', { files: { 'data/.gitignore': '*' } }],
+  ])('names that directory in every deployment if it %s', (_, trial) => expectNote(trial));
+
+  it('names that directory in every deployment if it has only files that git tracks', needsProgram('git'), () =>
+    expectNote({ files: { 'data/app.ini': 'a=1' }, tracked: ['data'] }),
+  );
 
   it('gets a warning if it has files of its own', () => {
     const { remarks, directory } = deployed(other, { files: { 'data/db': 'rows' } });
