@@ -21,6 +21,9 @@ const { UNCHANGED, REPEATED, REMOVED } = DeployedService_Change;
 /** How often the tasks are read, to tell what a slow service waits for. */
 const TASKS_PERIOD_MS = 5_000;
 
+/** The count of a larger service shows its progress, and reading its tasks would slow the leader down. */
+const TASKS_READ_MAX = 500;
+
 /** Shows a step for each service of a deployment, or with `--verbose` each change of its record. */
 export class DeploymentView {
   readonly #details: ProgressView;
@@ -46,7 +49,7 @@ export class DeploymentView {
       }));
       return this.#details.show(...lines);
     }
-    await this.#readTasks(services.filter(({ state }) => state === WORKING));
+    await this.#readTasks(services.filter(needsTasks));
     await this.session.report.step(...services.map((deployed) => this.#stepOf(deployment, deployed)));
   }
 
@@ -122,4 +125,8 @@ export class DeploymentView {
         return { ...step, state: 'failed', detail: reason };
     }
   }
+}
+
+function needsTasks({ state, change, wanted, running }: DeployedService): boolean {
+  return state === WORKING && change !== REMOVED && Math.max(wanted, running) <= TASKS_READ_MAX;
 }
