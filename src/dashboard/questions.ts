@@ -1,6 +1,6 @@
 import { addressUsageIn, addressUsageQuestion, type ExplainTaskResponse, type Network } from '../api/index.js';
 import { Code, errorText, formatSubnet, isSwarmError } from '../base/index.js';
-import { isStockOrOlder } from '../specs/older-managers.js';
+import { isStock } from '../specs/node-programs.js';
 import { oneTaskFacts, serviceFacts } from './facts.js';
 import { CALL_TIMEOUT_MS, callOf, type Manager } from './manager.js';
 import type { Explanation, NetworksDetail, ServiceDetail, TaskDetail } from './model/details.js';
@@ -42,7 +42,7 @@ export async function taskDetail(
 /** False for a node that has been removed. */
 async function isOurs({ control }: Manager, nodeId: string, signal: AbortSignal): Promise<boolean> {
   const { nodes } = await control.listNodes({ filters: { idPrefixes: [nodeId] } }, callOf({ signal }));
-  return nodes.some((node) => node.id === nodeId && !isStockOrOlder(node));
+  return nodes.some((node) => node.id === nodeId && !isStock(node));
 }
 
 function explanationOf({ summary, reasons, nodes }: ExplainTaskResponse): Explanation {

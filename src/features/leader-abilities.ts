@@ -2,7 +2,7 @@
 import type { Node } from '../api/index.js';
 import { Code, isSwarmError } from '../base/index.js';
 import { hasAbility, type Ability } from '../specs/abilities.js';
-import { isStockOrOlder } from '../specs/older-managers.js';
+import { isStock } from '../specs/node-programs.js';
 import type { Connection } from './connection.js';
 
 type ExplainAccess = Pick<Connection, 'explain' | 'call'>;
@@ -15,7 +15,7 @@ export function unlessUnknown(error: unknown): undefined {
 
 /** The leader, if it runs stock Docker or a release that announces no abilities. */
 export function olderLeaderAmong(nodes: readonly Node[]): Node | undefined {
-  return nodes.find((node) => node.managerStatus?.leader === true && isStockOrOlder(node));
+  return nodes.find((node) => node.managerStatus?.leader === true && isStock(node));
 }
 
 /** Whether the leader is known to lack the ability. */

@@ -11,7 +11,7 @@ export const SINCE_0_12 = 12;
 export const SINCE_0_13 = 13;
 export const SINCE_0_14 = 14;
 export const SINCE_0_15 = 15;
-export const PROTOCOL_LEVEL = 15;
+export const PROTOCOL_LEVEL = 16;
 
 const LEVEL_LABEL = `${ABILITY_LABEL_PREFIX}protocol`;
 /** What earlier releases announce and read instead of a level. Stored placement constraints use these names too. */

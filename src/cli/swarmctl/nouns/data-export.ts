@@ -5,7 +5,7 @@ import { humanSize, refusal } from '../../../base/index.js';
 import { shortId, type Snapshot } from '../../../features/backups/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { SINCE_0_13 } from '../../../specs/abilities.js';
-import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
+import { managersWithout, olderManagersWords } from '../../../specs/node-programs.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';

@@ -18,7 +18,7 @@ import {
   managersWithoutNetworkOptions,
   optionTexts,
 } from '../../../features/encryption/model/index.js';
-import { olderManagersWords } from '../../../specs/older-managers.js';
+import { olderManagersWords } from '../../../specs/node-programs.js';
 import type { Session } from '../session.js';
 import { parseOptions } from '../values/pairs.js';
 

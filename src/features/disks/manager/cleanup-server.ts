@@ -19,7 +19,7 @@ import { Code, newId, SwarmError, type Component, type Random } from '../../../b
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { ImageNames, keepImagesMs } from '../model/index.js';
@@ -142,7 +142,7 @@ export class CleanupServer implements Component {
 function notAsked(node: Node): PruneResult {
   const skip = (skipped: string): PruneResult => create(PruneResultSchema, { skipped });
   if (isDown(node)) return skip('it is down');
-  if (isStockOrOlder(node)) return skip('it runs stock Docker or an older swarmd; run docker image prune --all there');
+  if (isStock(node)) return skip('it runs stock Docker or an older swarmd; run docker image prune --all there');
   if (node.description !== undefined && !hasAbility(node, CONTAINERS_ABILITY))
     return skip('it runs processes, and has no images');
   return create(PruneResultSchema, { errors: ['it has no session with the leader at the moment: try again'] });

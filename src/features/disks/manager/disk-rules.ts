@@ -1,7 +1,7 @@
 import { isDown, nodeName, type Node } from '../../../api/index.js';
 import { argv, humanSize, remedy, type Remedy } from '../../../base/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { previewsAmong, previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { Diagnosis } from '../../operator/manager/index.js';
@@ -51,7 +51,7 @@ function closedNode(node: Node): Omit<Diagnosis, keyof Remedy> {
 }
 
 function remedyFor(node: Node, name: string, keepsAll: boolean): Remedy {
-  if (isStockOrOlder(node)) return BY_HAND;
+  if (isStock(node)) return BY_HAND;
   if (!hasAbility(node, CONTAINERS_ABILITY)) return remedy('free up disk space on that node');
   const later = remedy(
     'to remove old images from now on:',

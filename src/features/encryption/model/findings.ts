@@ -9,7 +9,7 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
-import { olderManagersWords } from '../../../specs/older-managers.js';
+import { olderManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   encryptsByDefault,

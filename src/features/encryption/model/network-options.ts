@@ -8,7 +8,7 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { hasAbility, SINCE_0_10 } from '../../../specs/abilities.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { NETWORK_OPTIONS_LABEL } from './labels.js';
 
 export type NetworkOptions = Readonly<Record<string, string>>;
@@ -70,7 +70,7 @@ function valueProblem(key: string, value: string): string | undefined {
 /** The nodes that exchange no encrypted packet with the others, each as `name (Docker version)`, sorted. */
 export function nodesWithIncompatibleEngine(nodes: readonly Node[]): readonly string[] {
   return nodes
-    .filter(isStockOrOlder)
+    .filter(isStock)
     .flatMap(({ id, description }) => {
       const [version] = /^\d+\.\d+\.\d+/.exec(description?.engine?.engineVersion ?? '') ?? [];
       return version !== undefined && isIncompatible(version)

@@ -17,7 +17,7 @@ import {
 import { argv, listOf, remedy } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { lossesUnder, olderManagers } from '../../labels/model/label-losses.js';
-import { olderManagersWords } from '../../../specs/older-managers.js';
+import { olderManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';

@@ -12,7 +12,7 @@ import {
 import { compareTexts, sleep, type Clock } from '../../../base/index.js';
 import { AwaitedReports, type AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { by, type Store } from '../../../store/index.js';
 
 /** The timeout for a node's answer. It is short because a user waits for the slowest node. */
@@ -66,7 +66,7 @@ export class InventoryServer {
       const listener = agents.listener(node.id, 'takesInventory');
       if (listener === undefined) {
         if (agents.listener(node.id, 'takesTunnels') !== undefined) return unanswered('it runs an older swarmd');
-        if (isStockOrOlder(node)) return unanswered('it runs stock Docker or an older swarmd');
+        if (isStock(node)) return unanswered('it runs stock Docker or an older swarmd');
         await sleep(clock, SESSION_POLL_MS, signal);
         continue;
       }

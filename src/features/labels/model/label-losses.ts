@@ -1,7 +1,7 @@
 import { nodeName, NodeRole, unlessWrong, type Node, type ServiceSpec } from '../../../api/index.js';
 import { SINCE_0_9 } from '../../../specs/abilities.js';
 import { usesLabel } from './label-rules.js';
-import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
+import { managersWithout, olderManagersWords } from '../../../specs/node-programs.js';
 import { LABELS } from './list.js';
 
 /** What would happen to a service while a manager without the ability leads. */

@@ -1,12 +1,12 @@
 import { isDown, isInMesh, nameOf, nodeName, type Finding } from '../../../api/index.js';
 import { listOf, remedy } from '../../../base/index.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { needsClientIp } from './client-ip.js';
 
 /** Names the nodes that rewrite the addresses of clients, although a service wants them. */
 export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const nodes = tx.find('node', by.all()).filter((node) => !isDown(node) && isStockOrOlder(node) && isInMesh(node));
+  const nodes = tx.find('node', by.all()).filter((node) => !isDown(node) && isStock(node) && isInMesh(node));
   const services =
     nodes.length === 0 ? [] : tx.find('service', by.all()).filter(({ spec }) => needsClientIp(spec?.task));
   if (services.length === 0) return [];

@@ -14,7 +14,7 @@ import {
 } from '../../../api/index.js';
 import { cached, cutAt, decodeText, listOf } from '../../../base/index.js';
 import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
-import { managersWithout } from '../../../specs/older-managers.js';
+import { managersWithout } from '../../../specs/node-programs.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { AUTH_LABEL, hasHostLabel } from './labels.js';
 

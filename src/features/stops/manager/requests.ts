@@ -15,7 +15,7 @@ import { isUp } from '../../../manager/orchestrator/task.js';
 import { SINCE_0_13 } from '../../../specs/abilities.js';
 import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
-import { managersWithout, olderManagersWords } from '../../../specs/older-managers.js';
+import { managersWithout, olderManagersWords } from '../../../specs/node-programs.js';
 import { isLive } from '../../../specs/replicas.js';
 import { hasStopPhase, isHalted, resumed } from '../../../specs/stops.js';
 import { sameProgram } from '../../../specs/task-dirty.js';

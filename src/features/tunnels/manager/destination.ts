@@ -1,7 +1,7 @@
 import { isDown, taskName, type Node, type Task, type TunnelStart } from '../../../api/index.js';
 import { Code, invalid, refusal, shellWord, SwarmError } from '../../../base/index.js';
 import { nodeFailure } from '../../../rpc/index.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 
 /** The node at the other end of a tunnel. */
 export interface Destination {
@@ -39,7 +39,7 @@ export function lossOf({ name }: Destination, node: Node | undefined): SwarmErro
 
 /** The refusal for a node whose agent does not listen for tunnels; undefined if it may still begin to. */
 export function withoutAgent({ name, task }: Destination, node: Node | undefined): SwarmError | undefined {
-  if (node === undefined || !isStockOrOlder(node)) return undefined;
+  if (node === undefined || !isStock(node)) return undefined;
   const remedy =
     task === undefined
       ? 'upgrade it'

@@ -15,7 +15,7 @@ import {
 import { Code, SwarmError, type Clock, type Random } from '../../../base/index.js';
 import { certifyUser, createUserCa, parseCertificates, type CertifiedKey, type WebCrypto } from '../../../ca/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
-import { isStockOrOlder } from '../../../specs/older-managers.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import { granted, hasPreviewGrant } from '../model/index.js';
@@ -118,7 +118,7 @@ function grantWarnings(tx: ReadTransaction, user: User): string[] {
       .filter((name) => tx.find(table, by.name(name))[0]?.spec?.annotations?.name !== name)
       .map((name) => `there is no ${table} named ${name} yet`),
   );
-  const open = tx.find('node', by.all()).find((node) => !isStockOrOlder(node) && !hasAbility(node, CONTAINERS_ABILITY))
+  const open = tx.find('node', by.all()).find((node) => !isStock(node) && !hasAbility(node, CONTAINERS_ABILITY))
     ?.description?.hostname;
   if (open === undefined) return missing;
   return [

@@ -1,0 +1,35 @@
+import { NodeRole, STOCK_OR_OLDER, type Node } from '../api/index.js';
+import { hasAbility, PROTOCOL_LEVEL, SINCE_0_9 } from './abilities.js';
+
+type Described = Pick<Node, 'description'>;
+
+/** Whether the node runs our program. False until it has described itself. */
+export function runsSwarmd(node: Described): boolean {
+  return hasAbility(node, SINCE_0_9);
+}
+
+/** Whether the node runs stock Docker. False until it has described itself. */
+export function isStock(node: Described): boolean {
+  return node.description?.engine !== undefined && !runsSwarmd(node);
+}
+
+/** Whether the node still runs the previous release. What needs the current one is refused until it is upgraded. */
+export function awaitsUpgrade(node: Described): boolean {
+  return runsSwarmd(node) && !hasAbility(node, PROTOCOL_LEVEL);
+}
+
+export function stockManagers(nodes: readonly Node[]): readonly Node[] {
+  return nodes.filter((node) => node.role === NodeRole.MANAGER && isStock(node));
+}
+
+/** The managers that have described themselves, and lack the ability. */
+export function managersWithout(nodes: readonly Node[], ability: number): readonly Node[] {
+  return nodes.filter(
+    (node) => node.role === NodeRole.MANAGER && node.description?.engine !== undefined && !hasAbility(node, ability),
+  );
+}
+
+export function olderManagersWords(names: readonly string[]): string {
+  const who = names.length === 1 ? `manager ${names[0]} runs` : `managers ${names.join(', ')} run`;
+  return `${who} ${STOCK_OR_OLDER}`;
+}
