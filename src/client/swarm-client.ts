@@ -1,11 +1,4 @@
-import {
-  create,
-  DeclaredStackSchema,
-  Deployment_State,
-  noticeLine,
-  shownNodeName,
-  STOCK_OR_OLDER,
-} from '../api/index.js';
+import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName } from '../api/index.js';
 import {
   Code,
   errorText,
@@ -192,7 +185,7 @@ export class SwarmClient implements Client {
     return this.#run(async ({ operator, call }) => {
       const findings = await readFindings(operator, call, true);
       if (findings !== undefined) return findings.map(findingOf);
-      throw new ClientError('refused', `this manager runs ${STOCK_OR_OLDER}, which keeps no findings: upgrade it`);
+      throw new ClientError('refused', `this manager runs stock Docker, which keeps no findings: upgrade it`);
     });
   }
 

@@ -1,4 +1,4 @@
-import { needsNewerLeader, type Node, type Service } from '../api/index.js';
+import { stockLeaderRefusal, type Node, type Service } from '../api/index.js';
 import { Code, SwarmError } from '../base/index.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -43,5 +43,5 @@ export function changedMeanwhile(): SwarmError {
 }
 
 export async function needOurLeader(context: ActionContext, action: string): Promise<void> {
-  if (!(await isLeaderOurs(context))) throw needsNewerLeader(action);
+  if (!(await isLeaderOurs(context))) throw stockLeaderRefusal(action);
 }

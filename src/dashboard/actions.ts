@@ -1,5 +1,5 @@
 import {
-  explainOlderLeader,
+  explainStockLeader,
   UpdateServiceRequest_Rollback,
   nodeName,
   type Node,
@@ -164,7 +164,7 @@ async function planNode(action: NodeAction, context: ActionContext): Promise<Pla
 
 async function planRebalance(context: ActionContext): Promise<Plan> {
   const action = { kind: 'rebalance' } as const;
-  const explain = explainOlderLeader('move tasks', 'reschedule those of a service: docker service update --force NAME');
+  const explain = explainStockLeader('move tasks', 'reschedule those of a service: docker service update --force NAME');
   const answer = await context.manager.explain.rebalance({ all: true, dryRun: true }, callOf(context)).catch(explain);
   const base = { title: titleOf(action, ''), command: ourCommand(action, '', context), warnings: answer.notes };
   return { ...base, version: '', steps: rebalanceSteps(answer) };

@@ -1,4 +1,4 @@
-import { explainOlderLeader } from '../api/index.js';
+import { explainStockLeader } from '../api/index.js';
 import { argv, commandLine, invalid } from '../base/index.js';
 import { isOfSwarm, originOf, shortId, verdictOn, type Snapshot } from '../features/backups/model/index.js';
 import { isVolumeName } from '../features/data/model/index.js';
@@ -22,7 +22,7 @@ export async function snapshotRows(
   if (!isVolumeName(volume)) throw invalid('id: must be the name of a volume');
   const { snapshots, lineage, tests } = await restores
     .listSnapshots({ volume }, { signal, timeoutMs: LISTING_TIMEOUT_MS })
-    .catch(explainOlderLeader('list snapshots'));
+    .catch(explainStockLeader('list snapshots'));
   return (snapshots as readonly Snapshot[]).toReversed().map((one) => ({
     id: shortId(one),
     atMs: Date.parse(one.time),
@@ -51,5 +51,5 @@ export function planTest({ volume }: Test, { socket }: ActionContext): Plan {
 export async function startTest({ volume }: Test, context: ActionContext<Manager>): Promise<void> {
   await context.manager.restores
     .testBackup({ volume }, callOf(context))
-    .catch(explainOlderLeader('test backups automatically'));
+    .catch(explainStockLeader('test backups automatically'));
 }

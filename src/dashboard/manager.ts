@@ -101,10 +101,10 @@ export function callOf({ signal }: { readonly signal: AbortSignal }): CallOption
   return { signal, timeoutMs: CALL_TIMEOUT_MS };
 }
 
-/** Whether the leader has the Explain service, and with it the other features that only our managers have. */
+/** Whether the leader runs swarmd, and so has the features that only our managers have. */
 export async function isLeaderOurs(context: {
   readonly manager: Manager;
   readonly signal: AbortSignal;
 }): Promise<boolean> {
-  return !(await isLeaderStock({ explain: context.manager.explain, call: callOf(context) }));
+  return !isLeaderStock((await context.manager.control.listNodes({}, callOf(context))).nodes);
 }

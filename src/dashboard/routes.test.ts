@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 
+import { create, ListNodesResponseSchema, NodeSchema } from '../api/index.js';
 import { LocalChannel } from '../rpc/index.js';
 import { managerAt } from './manager.js';
 import { plantMarkers } from './marked-swarm.test-helper.js';
@@ -78,12 +79,14 @@ test.each([
 
 test('with a stock leader, the pages work or say why not', async () => {
   const bare = managerAt(new LocalChannel([], () => undefined));
-  world.manager = { ...bare, control: { ...world.manager.control, listVolumes: bare.control.listVolumes } };
+  const leader = create(NodeSchema, { managerStatus: { leader: true }, description: { engine: {} } });
+  const listNodes = () => Promise.resolve(create(ListNodesResponseSchema, { nodes: [leader] }));
+  world.manager = { ...bare, control: { ...world.manager.control, listNodes, listVolumes: bare.control.listVolumes } };
   const note = expect.stringContaining('stock engine');
   expect(await get('/cron')).toMatchObject([{ next: { note }, runs: [{ result: 'failed' }] }]);
   expect(await get('/stack?id=shop')).toMatchObject({ note });
   expect(await get('/volumes')).toMatchObject([{ name: 'data' }]);
   expect(await get('/secrets')).toHaveLength(2);
-  const error = expect.stringContaining('runs stock Docker or an older swarmd, which cannot');
+  const error = expect.stringContaining('runs stock Docker, which cannot');
   expect([await plan(RUN), await plan(ROLLBACK)]).toEqual([{ error }, { error }]);
 });

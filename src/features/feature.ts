@@ -22,7 +22,7 @@ export interface Label {
   readonly example?: string;
   /** Throws `wrongLabel` for an invalid value. Returns false for one that has no effect. */
   readonly check?: (value: string, spec: ServiceSpec) => unknown;
-  /** What happens to the service while a stock or older manager leads. Absent if nothing does. */
+  /** What happens to the service while a stock manager leads. Absent if nothing does. */
   readonly loss?: string;
   /** The protocol level from which managers know the label, unless that is the first. */
   readonly ability?: number;

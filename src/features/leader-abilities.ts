@@ -1,11 +1,8 @@
-// The ways in which a client finds out what the leader can do. Released leaders announce only some of it.
-import type { Node } from '../api/index.js';
-import { Code, isSwarmError } from '../base/index.js';
-import { hasAbility, type Ability } from '../specs/abilities.js';
-import { isStock } from '../specs/node-programs.js';
+// How a client finds out what the leader runs: swarmd, the swarmd of the previous release, or stock Docker.
+import { explainStockLeader, nodeName, type Node } from '../api/index.js';
+import { Code, isSwarmError, refusal } from '../base/index.js';
+import { awaitsUpgrade, isStock } from '../specs/node-programs.js';
 import type { Connection } from './connection.js';
-
-type ExplainAccess = Pick<Connection, 'explain' | 'call'>;
 
 /** For `catch`: returns undefined if the manager does not implement the call, and rethrows other errors. */
 export function unlessUnknown(error: unknown): undefined {
@@ -13,24 +10,25 @@ export function unlessUnknown(error: unknown): undefined {
   return undefined;
 }
 
-/** The leader, if it runs stock Docker or a release that announces no abilities. */
-export function olderLeaderAmong(nodes: readonly Node[]): Node | undefined {
-  return nodes.find((node) => node.managerStatus?.leader === true && isStock(node));
+/** Whether the leader is known to run stock Docker. */
+export function isLeaderStock(nodes: readonly Node[]): boolean {
+  return nodes.some((node) => node.managerStatus?.leader === true && isStock(node));
 }
 
-/** Whether the leader is known to lack the ability. */
-export async function leaderLacks(
+/**
+ * For the `catch` of a call that is new in this release. If the manager does not know it, the refusal says whether an
+ * upgrade is unfinished, or a manager runs stock Docker. `action` follows "cannot".
+ */
+export function explainAwaitedUpgrade(
   { control, call }: Pick<Connection, 'control' | 'call'>,
-  ability: Ability,
-): Promise<boolean> {
-  const { nodes } = await control.listNodes({}, call);
-  return nodes.some((node) => node.managerStatus?.leader === true && !hasAbility(node, ability));
-}
-
-/** Whether the leader runs stock Docker. All our releases have the Explain service, even those without abilities. */
-export function isLeaderStock({ explain, call }: ExplainAccess): Promise<boolean> {
-  return explain.explainTask({}, call).then(
-    () => false,
-    (error: unknown) => isSwarmError(error, Code.UNIMPLEMENTED),
-  );
+  action: string,
+): (error: unknown) => Promise<never> {
+  return async (error) => {
+    unlessUnknown(error);
+    const { nodes } = await control.listNodes({}, call);
+    const waiting = nodes.filter((node) => node.managerStatus !== undefined && awaitsUpgrade(node)).map(nodeName);
+    if (isLeaderStock(nodes) || waiting.length === 0) return explainStockLeader(action)(error);
+    const remedy = `run swarmctl node upgrade for ${waiting.sort().join(', ')}`;
+    throw refusal(`the swarm cannot ${action} until its managers are upgraded: ${remedy}`);
+  };
 }

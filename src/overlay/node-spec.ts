@@ -21,7 +21,7 @@ export interface NodeSpec {
   readonly isComplete: boolean;
   /** Whether swarmd is connected to the engine, which then tells the network driver of each container's end. */
   readonly isEngineUp?: boolean;
-  /** Absent under a stock or older leader. It stays as it is while there is no leader. */
+  /** Absent under a stock leader. It stays as it is while there is no leader. */
   readonly news?: LeaderNews | undefined;
 }
 

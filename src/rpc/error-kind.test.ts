@@ -19,7 +19,7 @@ it.each([
   [RAFT_TEXTS.noLeader, true],
   [RAFT_TEXTS.lostLeadership, true],
   ['service leaderboard not found', false],
-])('goes by the text of a stock or older peer: %s', (text, expected) => {
+])('goes by the text of a stock peer: %s', (text, expected) => {
   expect(isErrorOfKind(received(new SwarmError(Code.UNKNOWN, text)), 'no-leader')).toBe(expected);
 });
 

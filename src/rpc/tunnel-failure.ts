@@ -2,7 +2,7 @@ import { isUnsupportedInOldOutcome, type TunnelOutcome } from '../api/index.js';
 import { Code, isSwarmError, SwarmError, toSwarmError } from '../base/index.js';
 
 /**
- * `unsupported`: the node runs stock Docker or an older swarmd, or has no engine. `unavailable`: its engine does not
+ * `unsupported`: the node runs stock Docker, or has no engine. `unavailable`: its engine does not
  * answer now.
  */
 type NodeFailure = 'unsupported' | 'unavailable';

@@ -1,7 +1,7 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
 import {
-  needsNewerLeader,
+  stockLeaderRefusal,
   type TaskAccessSchema,
   type TunnelMessage,
   type TunnelReady,
@@ -121,7 +121,7 @@ async function* partsOf(
 
 function explained(cause: unknown): unknown {
   if (isSwarmError(cause, Code.UNIMPLEMENTED))
-    return needsNewerLeader('open tunnels to other nodes', 'use ssh NODE docker exec');
+    return stockLeaderRefusal('open tunnels to other nodes', 'use ssh NODE docker exec');
   if (!isSwarmError(cause, Code.UNAVAILABLE)) return cause;
   return new SwarmError(Code.UNAVAILABLE, `the connection to the leader was lost (${cause.message})`, { cause });
 }

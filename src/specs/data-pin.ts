@@ -1,7 +1,7 @@
 import { create, PlacementSchema, type ServiceSpec, type TaskSpec } from '../api/index.js';
 
 /**
- * The prefix of the pin: the constraint that keeps tasks with their data under a stock or older leader. Those ignore
+ * The prefix of the pin: the constraint that keeps tasks with their data under a stock leader. Those ignore
  * the case of the key, so its spelling can distinguish the pin from a user's constraint. Our leaders ignore pins and
  * follow the records.
  */

@@ -9,7 +9,7 @@ it('keeps a preview from stock and older nodes', () => {
   const spec = create(TaskSpecSchema, { runtime: { case: 'container', value: { labels: { [PREVIEW_LABEL]: '' } } } });
   const lack = (...abilities: Ability[]) =>
     lackWords(needsOf(spec), create(NodeSchema, { description: { engine: { labels: abilityLabels(abilities) } } }));
-  expect(lack()).toBe('cannot isolate a preview: it runs stock Docker or an older swarmd');
+  expect(lack()).toBe('cannot isolate a preview: it runs stock Docker');
   expect(lack(SINCE_0_12, CONTAINERS_ABILITY)).toBe('cannot isolate a preview: upgrade swarmd');
   expect(lack(SINCE_0_13)).toBe('');
 });

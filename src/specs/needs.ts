@@ -59,7 +59,7 @@ export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'
   const unmet = needs.filter(({ ability }) => !hasAbility(node, ability));
   if (unmet.length === 0) return '';
   const lacks = unmet.map(({ lack }) => lack).join(' and ');
-  if (!hasAbility(node, SINCE_0_9)) return `${lacks}: it runs stock Docker or an older swarmd`;
+  if (!hasAbility(node, SINCE_0_9)) return `${lacks}: it runs stock Docker`;
   if (!hasAbility(node, CONTAINERS_ABILITY)) return `${lacks}: it runs processes; start swarmd with --executor docker`;
   return unmet.map(({ lack, remedy }) => `${lack}: ${remedy}`).join('; ');
 }

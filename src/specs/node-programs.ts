@@ -1,4 +1,4 @@
-import { NodeRole, STOCK_OR_OLDER, type Node } from '../api/index.js';
+import { NodeRole, type Node } from '../api/index.js';
 import { hasAbility, PROTOCOL_LEVEL, SINCE_0_9 } from './abilities.js';
 
 type Described = Pick<Node, 'description'>;
@@ -29,7 +29,7 @@ export function managersWithout(nodes: readonly Node[], ability: number): readon
   );
 }
 
-export function olderManagersWords(names: readonly string[]): string {
+export function stockManagersWords(names: readonly string[]): string {
   const who = names.length === 1 ? `manager ${names[0]} runs` : `managers ${names.join(', ')} run`;
-  return `${who} ${STOCK_OR_OLDER}`;
+  return `${who} stock Docker`;
 }

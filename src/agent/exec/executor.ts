@@ -37,7 +37,7 @@ export interface Dependencies {
    */
   volume(volumeId: string, signal: AbortSignal): Promise<string> | undefined;
   /**
-   * Asks the leader about the volume of a project's folder. Undefined under a stock or older leader.
+   * Asks the leader about the volume of a project's folder. Undefined under a stock leader.
    * @param archiveId the id of the archive whose settings the volume has.
    */
   checkFolder?(volume: string, archiveId: string, signal: AbortSignal): Promise<FolderCheck | undefined>;
@@ -73,7 +73,7 @@ export interface Executor {
    * Receives the cluster's network keys whenever they change. Nodes encrypt their gossip and network traffic with them.
    */
   setNetworkBootstrapKeys(keys: readonly EncryptionKey[], signal: AbortSignal): Promise<void>;
-  /** Receives what the leader says about other nodes and their ended tasks; undefined from a stock or older leader. */
+  /** Receives what the leader says about other nodes and their ended tasks; undefined from a stock leader. */
   setNetworkNews?(news: NetworkNews | undefined): void;
   /** Leaves the swarm's networks permanently, because the node was removed. Its tasks are gone by then. */
   leaveNetworks?(signal: AbortSignal): Promise<void>;

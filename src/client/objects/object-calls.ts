@@ -192,7 +192,7 @@ async function readUsage(manager: Manager): Promise<NodeUsage[]> {
     return nodes.map((node) => toPlain(api.NodeUsageSchema, node) as unknown as NodeUsage);
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-    throw refusal(`usage: this manager or its leader runs ${api.STOCK_OR_OLDER}, which collects none: upgrade it`);
+    throw refusal(`usage: this manager or its leader runs stock Docker, which collects none: upgrade it`);
   }
 }
 

@@ -8,7 +8,7 @@ export type Removed = 'member' | 'node';
 /** What the members tell each other about their logs, when they connect and then periodically. */
 export interface LogReports {
   report(): LogReport;
-  /** Takes a member's answer. That of a stock or older manager has no report. */
+  /** Takes a member's answer. That of a stock manager has no report. */
   answered(id: RaftId, report: LogReport | undefined, isNewConnection: boolean): void;
   /** Whether the reports show that the sender of this vote request must not win. */
   rulesOut(request: Message): boolean;

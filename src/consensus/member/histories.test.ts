@@ -131,7 +131,7 @@ describe('a manager that reports another leader', () => {
   });
 });
 
-describe('a stock or older leader of another history', () => {
+describe('a stock leader of another history', () => {
   const heartbeat = message(MessageType.MsgHeartbeat, { from: 2n, term: 2n });
   function meet(leader: string, own: Partial<History> = {}, isMember = true): Judged {
     const judged = new Judged(own, isMember);

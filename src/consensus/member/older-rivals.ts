@@ -18,7 +18,7 @@ export interface OlderRivalsDeps {
 }
 
 /**
- * Decides whether to give up for a stock or older leader of another history. It does not report its leadership, so its
+ * Decides whether to give up for a stock leader of another history. It does not report its leadership, so its
  * heartbeats must show that it keeps a quorum. A member with a leader of its own gives up only if it has missed joins.
  */
 export class OlderRivals {

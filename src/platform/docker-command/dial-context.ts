@@ -160,7 +160,7 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
     new SwarmError(code, `context ${name}: ${reason}`, { cause: error, details: { connection: 'not made' } });
   if (isSwarmError(error, Code.NOT_FOUND)) {
     const remedy = 'upgrade that manager, or choose one that runs this release of swarmd';
-    return failure(Code.FAILED_PRECONDITION, `stock Docker or an older swarmd answers there: ${remedy}`);
+    return failure(Code.FAILED_PRECONDITION, `stock Docker answers there: ${remedy}`);
   }
   if (isSwarmError(error, Code.PERMISSION_DENIED)) return failure(error.code, error.message);
   const update = `docker context update ${name} --docker host=ssh://USER@HOST`;

@@ -69,7 +69,7 @@ requires({ ...MACHINES, release: '0.11.0' })('moves beside release 0.11.0, which
 
     if (older === 'leader') {
       it('are refused in a drain, which leaves the service running', async () => {
-        expect(await swarmctl.refused(words(DRAIN))).toMatch(/older swarmd.*upgrade it/);
+        expect(await swarmctl.refused(words(DRAIN))).toMatch(/runs stock Docker/);
         await writerOn(leader);
       });
       return;

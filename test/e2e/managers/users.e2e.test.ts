@@ -168,7 +168,7 @@ requires(MACHINES)('users', () => {
     const lone = lab.swarmd('lone');
     await lone.start();
     expect(await through({ DOCKER_HOST: `unix://${lone.socketPath}` }, 'node ls')).toMatch(/^1: .*not a swarm manager/);
-    expect(await through({ DOCKER_HOST: stock }, 'node ls')).toMatch(/^1: .*stock Docker or an older swarmd/);
+    expect(await through({ DOCKER_HOST: stock }, 'node ls')).toMatch(/^1: .*stock Docker/);
     expect(await through({}, 'node ls --context none')).toMatch(/^1: swarmctl: context none: .*context not found/);
     await lone.stop();
   });

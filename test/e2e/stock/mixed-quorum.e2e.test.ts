@@ -46,7 +46,7 @@ async function createCronJobs(member: Member): Promise<void> {
   const create = words('service create --detach --replicas 0 --network host --name');
   await docker.ok([...create, 'wrong', '--label', 'com.swarmkit.cron=hourly', 'busybox', 'true']);
   await docker.ok([...create, 'right', '--label', 'com.swarmkit.cron=0 0 1 1 *', 'busybox', 'true']);
-  await expect(swarmctl(member, words('service run right'))).rejects.toThrow('runs stock Docker or an older swarmd');
+  await expect(swarmctl(member, words('service run right'))).rejects.toThrow('runs stock Docker');
   expect(await docker.ok(words('service inspect right'))).not.toContain('PreviousSpec');
   await docker.ok(words('service update --detach --label-add com.swarmkit.cron.run=now right'));
 }

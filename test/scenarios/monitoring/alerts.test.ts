@@ -82,7 +82,7 @@ describe('alerts in a cluster', () => {
     assert(low !== undefined && high !== undefined);
     await swarmctl(cluster, BREAK);
     await cluster.step(65_000);
-    expect((await swarmctl(cluster, 'alert mute 1h', high)).err).toContain('upgrade it');
+    expect((await swarmctl(cluster, 'alert mute 1h', high)).err).toContain('runs stock Docker');
     expect((await swarmctl(cluster, 'alert ls --json', high)).out).toContain('service:web');
     expect((await swarmctl(cluster, 'alert test ops', high)).code).toBe(0);
     cluster.crash(low, 'machine');

@@ -161,9 +161,7 @@ describe('doctor says why it has not checked', () => {
     cluster.program = PRESENT;
     const follower = cluster.addPeerManager();
     await cluster.step(10_000);
-    const out = expect.stringContaining(
-      'are not checked: the leader or this manager runs stock Docker or an older swarmd',
-    );
+    const out = expect.stringContaining('are not checked: this manager or the leader runs stock Docker');
     expect(await run('cluster doctor', follower)).toMatchObject({ code: 0, out });
   });
 });

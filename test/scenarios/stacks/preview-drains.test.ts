@@ -16,7 +16,6 @@ import { listMembers } from '../../../src/features/machines/client/swarm-view.js
 import { createClient } from '../../../src/rpc/index.js';
 import type { SimScript } from '../../../src/sim/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
-import { abilityLabels, SINCE_0_14 } from '../../../src/specs/abilities.js';
 import { by } from '../../../src/store/index.js';
 import { request } from '../data/docker.js';
 import { HANGING_TAG, MISSING_TAG, type Checkout } from '../takeovers/project.js';
@@ -128,16 +127,16 @@ it("does not follow a preview's broken service whose volume has left the node be
   await swarm.succeed('node drain w3 --move-data --yes --timeout 20s');
 });
 
-it('leaves it to an older leader to move the volumes of a preview, and promises nothing else', async () => {
+it('leaves it to a stock leader to move the volumes of a preview, and promises nothing else', async () => {
   const { swarm, preview } = await begin();
   await preview(only({ volumes: [{ type: 'volume', source: 'files', target: '/f' }] }));
   await swarm.run(`data move ${PREVIEW}_files --to w3`);
-  const announceOlder = swarm.cluster.store.update((tx) => {
+  const announceStock = swarm.cluster.store.update((tx) => {
     const node = clone(NodeSchema, tx.get('node', swarm.machine('m1').nodeId) ?? expect.unreachable());
-    Object.assign(node.description?.engine?.labels ?? {}, abilityLabels([SINCE_0_14]));
+    Object.assign(node.description?.engine ?? {}, { labels: {} });
     tx.update('node', node);
   });
-  await swarm.cluster.wait(announceOlder);
+  await swarm.cluster.wait(announceStock);
   const text = await swarm.succeed('node drain w3 --move-data --plan');
   expect(text).toMatch(/shop-pr-2_files .* (m1|w2) /);
   expect(text).not.toContain('does not wait');

@@ -67,7 +67,7 @@ it('names wrong labels, and warns while a manager lacks this release', async () 
         tx.update('node', { ...node, description: create(NodeDescriptionSchema, { hostname: 'old', engine: {} }) });
     }),
   );
-  expect(await said(`--name c ${LABEL}gpus=1`)).toContain('manager old runs stock Docker or an older swarmd');
+  expect(await said(`--name c ${LABEL}gpus=1`)).toContain('manager old runs stock Docker');
   expect(await said(`--name d ${LABEL}gpus=0`)).toBe('');
   expect((await run(`service plan d ${LABEL}devices=/dev/a,/dev/b`)).out).toContain('nodes without their devices');
   expect((await run('service update -d a --rm-container-label com.swarmkit.gpu')).err).toBe('');

@@ -141,7 +141,7 @@ describe("a copy of a worker's machine", () => {
     await world.watch(30_000);
     world.expectUndisturbed();
     expect(await world.findings()).toMatchObject([
-      { severity: 'critical', why: expect.stringContaining('older swarmd') },
+      { severity: 'critical', why: expect.stringContaining('runs stock Docker') },
     ]);
   });
 });

@@ -156,7 +156,7 @@ describe('a login with a password', () => {
     cluster.program = earlierProgram('0.5.0');
     cluster.addPeerManager();
     await cluster.step(5_000);
-    expect((await login('a.org', 'x')).err).toContain('while m2 leads: it runs stock Docker or an older swarmd');
+    expect((await login('a.org', 'x')).err).toContain('while m2 leads: it runs stock Docker');
     await service(`${WEB} --replicas 0`);
     expect(await after(1)).toContainEqual(expect.stringContaining('for web, nodes pull without the login for a.org'));
   });

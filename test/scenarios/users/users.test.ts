@@ -88,7 +88,7 @@ it('removes a user while an earlier release leads', async () => {
   for (const machine of [old, ours]) cluster.start(machine);
   await cluster.step(30_000);
   const pass = admit(ours);
-  expect((await run('user update ci --role admin', ours)).err).toContain('older swarmd');
+  expect((await run('user update ci --role admin', ours)).err).toContain('runs stock Docker');
   expect(await run('user rm ci', ours)).toMatchObject({ code: 0, err: expect.stringContaining('serves no users') });
   expect(pass?.signal.aborted).toBe(true);
   expect((await run('audit', ours)).err).toContain('keeps no audit log');

@@ -2,10 +2,10 @@ import { Option } from 'commander';
 
 import {
   AlertTargetSchema,
-  explainOlderLeader,
+  explainStockLeader,
   minuteText,
   msFromTimestamp,
-  needsNewerLeader,
+  stockLeaderRefusal,
   type AlertTarget,
   type MuteAlertsResponse,
 } from '../../../api/index.js';
@@ -43,7 +43,7 @@ interface AddFlags {
   readonly heartbeat?: string;
 }
 
-const explain = explainOlderLeader('set alerts');
+const explain = explainStockLeader('set alerts');
 
 export function addAlertCommands(program: Program): void {
   const noun = program.noun('alert', 'Get a message when a problem begins, and when it ends');
@@ -90,7 +90,7 @@ async function add(session: Session, [name = '']: readonly string[], flags: AddF
 async function heartbeatFields({ control, call }: Session, period: string) {
   const heartbeat = parseDuration('--heartbeat', period);
   const leader = (await control.listNodes({}, call)).nodes.find(({ managerStatus }) => managerStatus?.leader);
-  if (leader?.description && !hasAbility(leader, SINCE_0_13)) throw needsNewerLeader('add a heartbeat');
+  if (leader?.description && !hasAbility(leader, SINCE_0_13)) throw stockLeaderRefusal('add a heartbeat');
   return { format: 'heartbeat', heartbeat };
 }
 

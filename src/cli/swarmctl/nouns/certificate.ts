@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 
 import {
-  explainOlderLeader,
+  explainStockLeader,
   ListedCertificateSchema,
   msFromTimestamp,
   type ListedCertificate,
@@ -26,7 +26,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Last Error', weight: 8, widthMin: 30 },
 ];
 
-const explain = explainOlderLeader('keep certificates for host names');
+const explain = explainStockLeader('keep certificates for host names');
 
 export function addCertificateCommands(program: Program): void {
   const noun = program.noun('certificate', "Manage the certificates of the proxy's host names");
@@ -106,7 +106,7 @@ async function order(
   }
   const bytes = await session.terminal.readFile(envFile, FILE_BYTES_MAX);
   const dns = { provider, resolvers, image, variables: asUsage(() => decodeText(bytes, `--env-file ${envFile}`)) };
-  const older = explainOlderLeader('order certificates through a DNS provider');
+  const older = explainStockLeader('order certificates through a DNS provider');
   await forEach(session, names, async (name) => {
     await report(session, await session.certificates.orderCertificate({ name, dns }, session.call).catch(older));
     await session.report.note('The leader orders and renews it in the background; see swarmctl certificate ls');

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { durationFromMs, STOCK_OR_OLDER } from '../../../api/index.js';
+import { durationFromMs } from '../../../api/index.js';
 import { Code, isSwarmError, sleep, SwarmError } from '../../../base/index.js';
 import { CONTEXT_MARK } from '../../../dashboard/model/text.js';
 import { DEFAULT_SOCKET } from '../../../features/manager-address.js';
@@ -63,7 +63,7 @@ export function addDashboardCommands(program: Program, web: World['web']): void 
 
 function withRemedy(error: unknown): never {
   if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
-  const message = `this manager runs ${STOCK_OR_OLDER}, which serves no dashboard: run swarmctl dashboard`;
+  const message = `this manager runs stock Docker, which serves no dashboard: run swarmctl dashboard`;
   throw new SwarmError(error.code, message, { cause: error });
 }
 

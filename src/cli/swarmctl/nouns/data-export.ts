@@ -1,11 +1,11 @@
 import { Option } from 'commander';
 
-import { explainOlderLeader, nodeName } from '../../../api/index.js';
+import { explainStockLeader, nodeName } from '../../../api/index.js';
 import { humanSize, refusal } from '../../../base/index.js';
 import { shortId, type Snapshot } from '../../../features/backups/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { SINCE_0_13 } from '../../../specs/abilities.js';
-import { managersWithout, olderManagersWords } from '../../../specs/node-programs.js';
+import { managersWithout, stockManagersWords } from '../../../specs/node-programs.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
@@ -31,7 +31,7 @@ export function addExportCommand(noun: Noun): void {
       ],
     },
     (session, [volume = '', path], flags) =>
-      writeExport(session, volume, path, flags).catch(explainOlderLeader('export a dump')),
+      writeExport(session, volume, path, flags).catch(explainStockLeader('export a dump')),
   );
 }
 
@@ -65,6 +65,6 @@ async function checkManagers({ control, call }: Session): Promise<void> {
   const older = managersWithout((await control.listNodes({}, call)).nodes, SINCE_0_13).map(nodeName);
   if (older.length === 0) return;
   throw refusal(
-    `${olderManagersWords(older)}, which cannot export a path: upgrade, or use swarmctl data restore with --as`,
+    `${stockManagersWords(older)}, which cannot export a path: upgrade, or use swarmctl data restore with --as`,
   );
 }

@@ -4,7 +4,7 @@ import {
   create,
   DataLoss_Fate,
   DataLossSchema,
-  explainOlderLeader,
+  explainStockLeader,
   minuteText,
   msFromTimestamp,
   OldCopySchema,
@@ -174,6 +174,6 @@ function sizeText({ sizeBytes }: OldCopy): string {
 }
 
 function explain(error: unknown): never {
-  if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainOlderLeader('delete old copies')(error);
+  if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainStockLeader('delete old copies')(error);
   throw new SwarmError(error.code, 'nothing was deleted: data prune needs the role admin');
 }

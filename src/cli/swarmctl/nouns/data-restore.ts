@@ -65,7 +65,7 @@ const EXCLUDED = {
 const METHODS = { files: RestoreMethod.FILES, dump: RestoreMethod.DUMP };
 
 const OLDER_LEADER =
-  'the leader runs stock Docker or an older swarmd, which can only restore a copy: upgrade the managers, or add --as NAME and --to NODE';
+  'the leader runs stock Docker, which can only restore a copy: upgrade the managers, or add --as NAME and --to NODE';
 
 type RestoreEnd = Awaited<ReturnType<typeof awaitRestore>>;
 
@@ -331,8 +331,7 @@ async function cancel(session: Session, volumes: readonly string[], stack: strin
   const answer = await session.restores
     .cancelRestore({ volumes: [...volumes], stack }, session.call)
     .catch(unlessUnknown);
-  if (answer === undefined)
-    throw refusal('the leader runs stock Docker or an older swarmd, so no restore is in progress');
+  if (answer === undefined) throw refusal('the leader runs stock Docker, so no restore is in progress');
   if (answer.ids.length === 0)
     throw new SwarmError(Code.NOT_FOUND, `no restore of ${stack || listOf(volumes)} is in progress`);
   for (const id of answer.ids) {

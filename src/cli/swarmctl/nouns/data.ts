@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import {
   DataVolumeSchema,
   msFromTimestamp,
-  needsNewerLeader,
+  stockLeaderRefusal,
   Notice_Kind,
   noticeLine,
   noticesOf,
@@ -135,7 +135,7 @@ async function list(session: Session, _args: readonly string[], flags: ListFlags
   if (flags.old !== true && isQuiet) return printVolumes(session, await listVolumes(session, false), true);
   const { volumes, oldCopies } = await listVolumesAndCopies(session);
   if (flags.old === true) {
-    if (oldCopies === undefined) throw needsNewerLeader('list old copies');
+    if (oldCopies === undefined) throw stockLeaderRefusal('list old copies');
     return printOldCopies(session, oldCopies, isQuiet);
   }
   await printVolumes(session, volumes, false);

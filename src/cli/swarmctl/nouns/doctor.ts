@@ -4,7 +4,6 @@ import {
   ExamineResponseSchema,
   msFromDuration,
   msFromTimestamp,
-  STOCK_OR_OLDER,
   withoutConsequences,
   type Examination,
   type ExamineResponse,
@@ -90,7 +89,7 @@ export function addDoctor(noun: Noun): void {
       const { operator, control, call } = session;
       const findings = await readFindings(operator, call);
       if (findings === undefined) {
-        const text = `this manager runs ${STOCK_OR_OLDER}, which keeps no findings: upgrade it, or run swarmctl dashboard`;
+        const text = `this manager runs stock Docker, which keeps no findings: upgrade it, or run swarmctl dashboard`;
         throw refusal(text);
       }
       await dismiss(control, findings, id, call);

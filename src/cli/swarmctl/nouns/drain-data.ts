@@ -1,4 +1,4 @@
-import { explainOlderLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
+import { explainStockLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, listOf, refusal } from '../../../base/index.js';
 import { recordedVolumes, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
 import { DATA_LABEL } from '../../../features/data/model/index.js';
@@ -45,7 +45,7 @@ export async function drainWithData(
   const { previews, ...onNode } = await volumesToDrain(session, node);
   const { moves, movedServiceIds } = await session.data
     .planDrain({ nodeId: node.id, targetIds, stayingVolumes: [...previews.volumes] }, session.stream)
-    .catch(explainOlderLeader('move the volumes of a node in a drain'));
+    .catch(explainStockLeader('move the volumes of a node in a drain'));
   await showPlan(session, node, moves, onNode);
   await notePreviews(session, node, previews);
   if (flags.plan === true) return;

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { STOCK_OR_OLDER, type TimelineEntry } from '../../../api/index.js';
+import { type TimelineEntry } from '../../../api/index.js';
 import { argv, commandLine, DAY_MS, refusal } from '../../../base/index.js';
 import { durationWords } from '../../../features/explain/manager/words.js';
 import { logPeriodOf } from '../../../features/history/model/ranges.js';
@@ -36,7 +36,7 @@ async function history(session: Session, _args: readonly string[], flags: Flags)
   const request = { sinceMs, untilMs, stack: flags.stack ?? '' };
   const answer = await session.history.readTimeline(request, session.call).catch(unlessUnknown);
   if (answer === undefined)
-    throw refusal(`this manager runs ${STOCK_OR_OLDER}, which keeps no history: upgrade it, or ask another manager`);
+    throw refusal(`this manager runs stock Docker, which keeps no history: upgrade it, or ask another manager`);
   const { entries, hasMore, warnings } = answer;
   // The reasons matter most, so the last column is not cut to the terminal's width.
   await session.print(

@@ -136,12 +136,12 @@ describe('default options of networks', () => {
       updateCluster: async () => ({ cluster: cluster() }),
     });
     world.channel = new LocalChannel([older], () => undefined);
-    expect(await world.run(ENCRYPT)).toMatchObject({ code: 1, err: expect.stringContaining('an older swarmd') });
+    expect(await world.run(ENCRYPT)).toMatchObject({ code: 1, err: expect.stringContaining('runs stock Docker') });
   });
 
   it('come with a warning about managers that would ignore them', async () => {
     await putNode('old', '26.1.5', [SINCE_0_9], NodeRole.MANAGER);
-    expect(await ok(ENCRYPT)).toContain('warning: manager old runs stock Docker or an older swarmd');
+    expect(await ok(ENCRYPT)).toContain('warning: manager old runs stock Docker');
     expect(findings()).toMatchObject([{ code: 'encryption-ignored', severity: 'note' }]);
   });
 });

@@ -18,7 +18,7 @@ import {
   managersWithoutNetworkOptions,
   optionTexts,
 } from '../../../features/encryption/model/index.js';
-import { olderManagersWords } from '../../../specs/node-programs.js';
+import { stockManagersWords } from '../../../specs/node-programs.js';
 import type { Session } from '../session.js';
 import { parseOptions } from '../values/pairs.js';
 
@@ -59,7 +59,7 @@ async function changeLines(
   const older = managersWithoutNetworkOptions(nodes);
   const lines = [`New overlay networks get: ${options.join(', ')}.`, ...ingressLines(ingress)];
   if (older.length > 0) {
-    lines.push(`warning: ${olderManagersWords(older)}. While such a manager leads, new networks get none of this.`);
+    lines.push(`warning: ${stockManagersWords(older)}. While such a manager leads, new networks get none of this.`);
   }
   if (!encryptsByDefault(cluster)) return [...lines, ...kept];
   const clear = clearTextNetworks(networks).map(nameOf);

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { explainOlderLeader, ReadProxyResponseSchema, type ReadProxyResponse } from '../../../api/index.js';
+import { explainStockLeader, ReadProxyResponseSchema, type ReadProxyResponse } from '../../../api/index.js';
 import { decodeText, errorText } from '../../../base/index.js';
 import { withRetries } from '../../../features/connection.js';
 import { unlessUnknown } from '../../../features/leader-abilities.js';
@@ -36,7 +36,7 @@ interface EnableFlags extends WaitFlags {
   readonly upgrade?: boolean;
 }
 
-const explain = explainOlderLeader('run a proxy');
+const explain = explainStockLeader('run a proxy');
 
 export function addProxyCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('proxy', `Serve the host names of the label ${HOST_LABEL}, with HTTPS, on every node`);

@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 
-import { explainOlderLeader, RegistryLoginSchema } from '../../../api/index.js';
+import { explainStockLeader, RegistryLoginSchema } from '../../../api/index.js';
 import { decodeText } from '../../../base/index.js';
 import { registryPrefix, TOKEN_USERNAME } from '../../../features/logins/model/index.js';
 import { forEach } from '../each.js';
@@ -29,7 +29,7 @@ interface LoginFlags {
   readonly helper?: string;
 }
 
-const explain = explainOlderLeader('keep registry logins');
+const explain = explainStockLeader('keep registry logins');
 
 export function addRegistryCommands(program: Program): void {
   const noun = program.noun('registry', 'Manage the registry logins that nodes use to pull images');

@@ -29,7 +29,7 @@ export const COMMAND_TEXTS: EventTexts<CommandEvent> = {
     `swarmctl: ${nameOf(service)} is not updated yet; the command runs its NEW version`,
   waiting: ({ reason }) => `swarmctl: the command waits: ${reason}`,
   'no input': ({ node }) =>
-    `swarmctl: node ${oneLine(shownNodeName(node))} runs processes, stock Docker or an older swarmd: the command gets no input`,
+    `swarmctl: node ${oneLine(shownNodeName(node))} runs processes or stock Docker: the command gets no input`,
   'stream lost': ({ error }) => `swarmctl: ${oneLine(errorText(error))}; waiting until the command has ended`,
   'last errors': ({ text }) => `swarmctl: its error output ended with:\n${text.trimEnd()}`,
   failed: ({ reason }) => `swarmctl: ${reason}`,

@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 
 import { Option } from 'commander';
 
-import { explainOlderLeader, NAMESPACE_LABEL, VariableState, type StackVariable } from '../../../api/index.js';
+import { explainStockLeader, NAMESPACE_LABEL, VariableState, type StackVariable } from '../../../api/index.js';
 import { argv, Code, commandLine, cutAt, invalid, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { readPreview } from '../../../features/previews/client/previews.js';
 import { judgeSetting } from '../../../features/variables/model/set-checks.js';
@@ -111,7 +111,7 @@ async function importFiles(
   await update(session, stack, 'set', others);
 }
 
-const explain = explainOlderLeader('keep the variables of a stack');
+const explain = explainStockLeader('keep the variables of a stack');
 
 /** A forgotten stack would put a value in its place, and so into the audit log. */
 function checkStack(stack: string): void {

@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 
-import { explainOlderLeader } from '../../../api/index.js';
+import { explainStockLeader } from '../../../api/index.js';
 import {
   argv,
   Code,
@@ -34,7 +34,7 @@ export interface RepositoryFlags {
   readonly check?: boolean;
 }
 
-const older = explainOlderLeader('back up the swarm automatically', 'name a file for the backup');
+const older = explainStockLeader('back up the swarm automatically', 'name a file for the backup');
 
 /** `swarmctl cluster backup` without a file. */
 export async function useRepository(session: Session, files: BackupFiles, flags: RepositoryFlags): Promise<void> {

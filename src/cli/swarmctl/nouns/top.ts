@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 
 import {
-  explainOlderLeader,
+  explainStockLeader,
   msFromDuration,
   nameOf,
   ReadUsageResponseSchema,
@@ -93,7 +93,7 @@ async function firstReports(session: Session): Promise<ReadUsageResponse> {
 }
 
 async function readUsage({ usage, call }: Session): Promise<ReadUsageResponse> {
-  return await usage.readUsage({}, call).catch(explainOlderLeader('collect resource usage'));
+  return await usage.readUsage({}, call).catch(explainStockLeader('collect resource usage'));
 }
 
 async function nodeRows({ control, call }: Session, usage: ReadUsageResponse): Promise<readonly (readonly string[])[]> {

@@ -1,7 +1,7 @@
 import { Option } from 'commander';
 
 import {
-  explainOlderLeader,
+  explainStockLeader,
   minuteText,
   msFromTimestamp,
   UserSchema,
@@ -47,7 +47,7 @@ type Flags = LimitFlags & { readonly role?: string; readonly out?: string } & {
   readonly [flag in `${(typeof GRANT_FLAGS)[GrantList]}${Suffix}`]?: string[];
 };
 
-export const explainNoUsers = explainOlderLeader('serve users or keep an audit log');
+export const explainNoUsers = explainStockLeader('serve users or keep an audit log');
 
 export function addUserCommands(program: Program, files: BackupFiles): void {
   const noun = program.noun('user', 'Let others use the docker CLI and the dashboard, each with a role');

@@ -1,4 +1,4 @@
-import { explainOlderLeader } from '../../../api/index.js';
+import { explainStockLeader } from '../../../api/index.js';
 import { argv, Code, commandLine, oneLine, SwarmError } from '../../../base/index.js';
 import { CONFLICT_WORDS, conflictAge, conflictsCommandLine } from '../../../client/text/conflicts.js';
 import { readStack } from '../../../features/deployments/manager/index.js';
@@ -26,7 +26,7 @@ export async function conflictsCommand(session: Session, stack: string, flags: C
   const { take = [], discard = [] } = flags;
   if (take.some((id) => discard.includes(id)))
     throw new UsageError('stack conflicts: give an ID to --take or to --discard, not both');
-  const { conflicts, problems } = await listConflicts(session, stack).catch(explainOlderLeader('list conflicts'));
+  const { conflicts, problems } = await listConflicts(session, stack).catch(explainStockLeader('list conflicts'));
   // A mistyped name must not look like a stack without conflicts.
   if (conflicts.length === 0) await readStack(session, stack);
   session.report.warnOfEach(problems);

@@ -63,7 +63,7 @@ export async function followStack(session: Session, following: Following, option
   await session.report.result(lines.join('\n'), { next: (await closing?.()) ?? [] });
 }
 
-/** What the user can do about a deployment that continues. One under a stock or older leader has no record. */
+/** What the user can do about a deployment that continues. One under a stock leader has no record. */
 function explainWaysOn({ report }: Session, deployment: Deployment, view: DeploymentView, error: unknown): never {
   const { stack, number } = deployment;
   const back = wayBackCommand(deployment);

@@ -1,8 +1,8 @@
 import {
   DataLoss_Fate,
-  explainOlderLeader,
+  explainStockLeader,
   nameOf,
-  needsNewerLeader,
+  stockLeaderRefusal,
   stackOf,
   type FinishHandbackResponse,
   type HandbackPlan,
@@ -69,14 +69,14 @@ function recreationWarnings({ removesHashes, hashedVolumes }: FinishHandbackResp
 
 async function checkedPlan({ handbacks, stream }: Session, stack: string): Promise<HandbackPlan> {
   const plan = await handbacks.planHandback({ stack, checksNode: true }, stream).catch((error: unknown) => {
-    if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainOlderLeader('hand a stack back to Compose')(error);
+    if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainStockLeader('hand a stack back to Compose')(error);
     throw new SwarmError(error.code, 'nothing was removed: --to-compose needs the role admin');
   });
   if (plan.refusals.length > 0) throw refusal(`nothing was removed: ${plan.refusals.join('; ')}`);
   const replaces = plan.moves.flatMap(({ replaced }) => replaced);
   if (plan.setsCopiesAside || replaces.length === 0) return plan;
   const move = commandLine(moveCommand(replaces, plan.hostname, replaces));
-  throw needsNewerLeader(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
+  throw stockLeaderRefusal(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
 }
 
 /** Volumes that are moved alike share a line, unless `isVerbose`. */

@@ -1,7 +1,7 @@
 import {
   CopyStanding,
   DataLoss_Fate,
-  explainOlderLeader,
+  explainStockLeader,
   type DataLoss,
   type StackVolume,
 } from '../../../api/index.js';
@@ -123,7 +123,7 @@ function nameOf({ volume }: StackVolume): string {
 }
 
 function explain(error: unknown): never {
-  if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainOlderLeader('remove the volumes of a stack')(error);
+  if (!isSwarmError(error, Code.PERMISSION_DENIED)) return explainStockLeader('remove the volumes of a stack')(error);
   throw new SwarmError(
     error.code,
     'nothing was removed: --volumes needs the role admin; leave it out, or ask an admin',

@@ -27,7 +27,7 @@ it('refuses what the node does not allow or have, and keeps its cards while nvid
   expect(grants.refusal(task('devices', '/dev/zero'))).toContain('--allow-device /dev/zero');
   expect(grants.refusal(task('devices', '/dev/unplugged'))).toContain('check that the device exists');
   expect(grants.refusal(task('privileged', 'true'))).toContain('--allow-privileged');
-  expect(grants.refusal(task('gpus', '1'))).toContain('a stock or older leader assigns none');
+  expect(grants.refusal(task('gpus', '1'))).toContain('a stock leader assigns none');
 });
 
 it('asks the engine for all cards, and for nothing if a label is wrong', () => {

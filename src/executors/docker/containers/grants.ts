@@ -60,7 +60,7 @@ export class Grants {
     if (gpus === 'all' || gpus === 0) return undefined;
     const { length } = cardsOf(task).filter((card) => this.#cards.includes(card));
     if (length === gpus) return undefined;
-    return `${GPUS_LABEL} asks for ${gpus}, but the task got ${length} of this node's GPUs; a stock or older leader assigns none: upgrade or demote it`;
+    return `${GPUS_LABEL} asks for ${gpus}, but the task got ${length} of this node's GPUs; a stock leader assigns none: upgrade or demote it`;
   }
 
   #abilities(): readonly string[] {

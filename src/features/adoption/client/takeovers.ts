@@ -12,7 +12,7 @@ const TROUBLE_MS_MAX = MINUTE_MS;
 
 /**
  * Reads the record of the stack's last takeover of a Compose project. Undefined if there is none, if the leader runs
- * stock Docker or an older release and so does not know the call, or if the user is not an admin.
+ * stock Docker and so does not know the call, or if the user is not an admin.
  */
 export async function readTakeover(connection: Connection, stack: string): Promise<Takeover | undefined> {
   const { adoptions, call } = connection;

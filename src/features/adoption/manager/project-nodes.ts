@@ -35,7 +35,7 @@ export class ProjectNodes {
     const { store, clock, random, agents } = this.deps;
     const name = store.view((tx) => nodeName(tx, nodeId));
     const listener = agents.listener(nodeId, 'takesProjects');
-    if (listener === undefined) throw refusal(`node ${name} is not connected, or runs stock Docker or an older swarmd`);
+    if (listener === undefined) throw refusal(`node ${name} is not connected, or runs stock Docker`);
     const value = create(ProjectOrderSchema, { id: newId(random), action, stack });
     const question = {
       id: value.id,

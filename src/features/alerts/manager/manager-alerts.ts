@@ -6,7 +6,7 @@ import { Alerts, type AlertsDeps } from './alerts.js';
 
 type Deps = Omit<AlertsDeps, 'nodeId' | 'clusterId' | 'identity' | 'control'> & { readonly security: SecurityConfig };
 
-/** The alerts of a manager. They write through its local services, which also reach a stock or older leader. */
+/** The alerts of a manager. They write through its local services, which also reach a stock leader. */
 export function managerAlerts(deps: Deps, local: () => readonly BoundService[]): Alerts {
   const { security, clock } = deps;
   const { nodeId, clusterId } = security.peer;

@@ -18,7 +18,7 @@ export interface ChoiceDeps extends DialDeps {
 }
 
 /**
- * Decides which manager sends alerts: the leader, or, if that is stock or older, the capable one with the lowest node
+ * Decides which manager sends alerts: the leader, or, if that is stock, the capable one with the lowest node
  * id.
  */
 export class SenderChoice {

@@ -1,11 +1,10 @@
 import {
   create,
-  needsNewerLeader,
+  stockLeaderRefusal,
   onLatest,
   ServiceSpecSchema,
   withLabels,
   type Control,
-  type Explain,
   type Service,
 } from '../../../api/index.js';
 import { isLeaderStock } from '../../leader-abilities.js';
@@ -15,10 +14,6 @@ import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 export interface ControlAccess {
   readonly control: RpcClient<typeof Control>;
   readonly call: CallOptions;
-}
-
-interface Access extends ControlAccess {
-  readonly explain: RpcClient<typeof Explain>;
 }
 
 /** A request in the form of a label, which our managers act on and never store. */
@@ -34,7 +29,7 @@ interface LabelRequest {
  * because a stored request means nothing in later requests.
  */
 export async function askByLabel(
-  { control, explain, call }: Access,
+  { control, call }: ControlAccess,
   find: () => Promise<Service>,
   { label, value }: LabelRequest,
   check: (service: Service) => void = () => undefined,
@@ -50,10 +45,10 @@ export async function askByLabel(
     });
   const service = await find();
   // A stock manager would treat the label as an update, and overwrite the previous spec.
-  if (await isLeaderStock({ explain, call })) throw needsNewerLeader('do this');
+  if (isLeaderStock((await control.listNodes({}, call)).nodes)) throw stockLeaderRefusal('do this');
   if (isStored(service)) await send(undefined);
   const changed = await send(value);
   if (!isStored(changed)) return changed;
   await send(undefined);
-  throw needsNewerLeader('do this');
+  throw stockLeaderRefusal('do this');
 }

@@ -1,4 +1,4 @@
-// Lists snapshots and restores a copy of a volume under a stock or older leader. Such a leader lacks the RPC service
+// Lists snapshots and restores a copy of a volume under a stock leader. Such a leader lacks the RPC service
 // `Restores`, so the client runs the jobs itself.
 import {
   create,

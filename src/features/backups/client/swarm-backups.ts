@@ -2,7 +2,7 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 
 /**
- * Whether the swarm has a repository, so that a backup job needs no restic.env. False under a stock or older leader,
+ * Whether the swarm has a repository, so that a backup job needs no restic.env. False under a stock leader,
  * which does not know the call.
  */
 export async function hasSwarmRepository({ swarmBackups, call }: Connection): Promise<boolean> {

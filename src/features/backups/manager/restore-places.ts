@@ -181,7 +181,7 @@ function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readon
   if (trouble !== undefined) throw refusal(`node ${nodeName(tx, nodeId)} is ${trouble}: choose another with --to`);
   if (plan.request.mode === RestoreMode.COPY || (node !== undefined && hasAbility(node, SINCE_0_11))) return nodeId;
   throw refusal(
-    `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd: upgrade it, choose another with --to, or restore a copy with --as`,
+    `node ${nodeName(tx, nodeId)} runs stock Docker: upgrade it, choose another with --to, or restore a copy with --as`,
   );
 }
 

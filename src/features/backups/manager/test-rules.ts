@@ -156,7 +156,7 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (node === undefined || trouble !== undefined) return `node ${nodeName(tx, nodeId)} was ${trouble}`;
-  return hasAbility(node, SINCE_0_11) ? undefined : `node ${nodeName(tx, nodeId)} runs stock Docker or an older swarmd`;
+  return hasAbility(node, SINCE_0_11) ? undefined : `node ${nodeName(tx, nodeId)} runs stock Docker`;
 }
 
 /**

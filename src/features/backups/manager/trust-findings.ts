@@ -63,7 +63,7 @@ function stateFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   }
   const sinceMs = scheduledMs(settings, attempts);
   if (nowMs < sinceMs + LATE_MS) return [];
-  const why = `it has not ended, or the leader runs stock Docker or an older swarmd; ${lastGood(attempts)}`;
+  const why = `it has not ended, or the leader runs stock Docker; ${lastGood(attempts)}`;
   return [{ ...common, code: 'swarm-backup-overdue', what: 'the backup of the swarm is overdue', why, sinceMs }];
 }
 

@@ -102,7 +102,7 @@ export const BACKUP_FAILURES = {
   },
   oldNode: {
     exitCode: 117,
-    why: 'the node runs stock Docker or an older swarmd, which cannot connect restic with a database',
+    why: 'the node runs stock Docker, which cannot connect restic with a database',
     remedy: 'upgrade that node, or use another',
   },
   notDumped: {

@@ -509,7 +509,7 @@ describe('a volume with driver options', () => {
     const planService = () => Promise.reject(new SwarmError(Code.INVALID_ARGUMENT, 'no volume without options'));
     world.extraServices = [bindService(Explain, { planService })];
     const { err, stays } = await deployDb(DB, declared());
-    expect([stays, err]).toEqual([false, expect.stringContaining('the leader is stock or older')]);
+    expect([stays, err]).toEqual([false, expect.stringContaining('the leader is stock')]);
   });
 });
 

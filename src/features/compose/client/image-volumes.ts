@@ -6,7 +6,7 @@ import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import type { Connection } from '../../connection.js';
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
-import { olderLeaderAmong } from '../../leader-abilities.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { localImagesOf, type BuiltImages } from '../model/builds.js';
 import { hasComposeDefaults, managersHave } from '../model/defaults.js';
 import { volumeKeyFor } from '../model/mounts.js';
@@ -124,7 +124,7 @@ export async function pullNewImages(
  * task.
  */
 function getsNamedVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
-  const hasOlderLeader = olderLeaderAmong(deployTarget.nodes) !== undefined;
+  const hasOlderLeader = isLeaderStock(deployTarget.nodes);
   return deployedAs(namedService, deployTarget) === undefined && mayKeep(namedService) && !hasOlderLeader;
 }
 

@@ -62,12 +62,12 @@ export async function findData(
     volumes.length === 0 ? [] : listInventory(connection, { volumes, compose: isAdmin }).catch(unlessDenied),
   ]);
   // The manager's own volumes come directly from its engine. Unlike `listInventory`, that also works if the leader is
-  // stock Docker or an older release, which cannot ask the nodes for their volumes.
+  // stock Docker, which cannot ask the nodes for their volumes.
   const nodes = [...deployTarget.hostnames].map(([nodeId, hostname]) =>
     nodeId === deployTarget.nodeId && own !== undefined
       ? create(NodeInventorySchema, { nodeId, hostname, volumes: own.volumes.map(engineVolumeOf) })
       : (asked?.find((node) => node.nodeId === nodeId) ??
-        create(NodeInventorySchema, { nodeId, hostname, unanswered: asked ? '' : 'a manager is stock or older' })),
+        create(NodeInventorySchema, { nodeId, hostname, unanswered: asked ? '' : 'a manager is stock' })),
   );
   const holders = new VolumeHolders(nodes, new Map(bound.map(({ volume }) => [volume, projectNodeIdOf(deployTarget)])));
   if (deployTarget.isPreview === true) {

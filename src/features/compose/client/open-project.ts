@@ -112,7 +112,7 @@ async function openPreview(
   remarks: Remarks,
 ): Promise<OpenedProject> {
   if (!managersHave(SINCE_0_13, deployTarget))
-    throw refusal('--preview: a manager runs stock Docker or an older swarmd: upgrade or demote it');
+    throw refusal('--preview: a manager runs stock Docker: upgrade or demote it');
   for (const node of deployTarget.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
     const text = 'requests to a preview fail if they pass a proxy on';
     remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });

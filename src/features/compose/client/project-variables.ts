@@ -1,5 +1,5 @@
 import { join, relative, resolve, sep } from 'node:path';
-import { Deployment_Origin, needsNewerLeader, type StackVariable } from '../../../api/index.js';
+import { Deployment_Origin, stockLeaderRefusal, type StackVariable } from '../../../api/index.js';
 import { decodeText, encodingOf, invalid, isWithin } from '../../../base/index.js';
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
@@ -49,7 +49,7 @@ export async function knownVariables(
   // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error,
   // under a leader of any release.
   if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
-  throw needsNewerLeader(`read the stored variables of ${stack}`);
+  throw stockLeaderRefusal(`read the stored variables of ${stack}`);
 }
 
 /**

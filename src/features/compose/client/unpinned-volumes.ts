@@ -47,7 +47,7 @@ export async function unpinnedVolumesOf(
     const hostnames = [...nodeIds].map((id) => deployTarget.hostnames.get(id) ?? id).sort();
     const why = isScattered
       ? `it is in use on ${hostnames.join(' and ')}; to choose one, run ${commandLine(argv`swarmctl data assign ${name} --node NODE`)}`
-      : 'the leader is stock or older, and treats it as shared storage';
+      : 'the leader is stock, and treats it as shared storage';
     remarks.note(
       'loose-volume',
       `volumes.${own[0]?.key}`,

@@ -109,7 +109,7 @@ function problemOf(
 ): string | undefined {
   const { name, project } = namedService;
   if (!managersHave(SINCE_0_11, deployTarget)) {
-    return 'a stock or older manager gives no fixed addresses: upgrade or demote it, or remove the address';
+    return 'a stock manager gives no fixed addresses: upgrade or demote it, or remove the address';
   }
   if (!hasOneTask(namedService))
     return 'an address belongs to one task, and the service has several: remove it, or run one';

@@ -1,7 +1,7 @@
 import { isSwarmImage, type Node } from '../../../api/index.js';
 import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
 import { LABEL_RULES } from '../../labels/model/label-rules.js';
-import { olderLeaderAmong } from '../../leader-abilities.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { localImagesOf } from './builds.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
@@ -13,9 +13,9 @@ import type { StackFile } from './stack-file.js';
  * accept and then ignore.
  */
 export function checkLeader(project: Project, file: StackFile, nodes: readonly Node[], remarks: Remarks): void {
-  const leader = olderLeaderAmong(nodes);
+  const leader = nodes.find((node) => isLeaderStock([node]));
   if (leader === undefined) return;
-  const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock or older`;
+  const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock`;
   for (const [name, { labels, deploy }] of Object.entries(file.services)) {
     for (const { label, loss, ability } of LABEL_RULES) {
       // A rule with an `ability` belongs to a later release. The plan only warns of such a label, so it is not refused.

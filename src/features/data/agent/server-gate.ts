@@ -146,7 +146,7 @@ export class ServerGate {
     } catch (error) {
       if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
     }
-    // A leader with stock Docker or an older release cannot answer. The node then decides by the labels that the
+    // A leader with stock Docker cannot answer. The node then decides by the labels that the
     // services had when the tasks were created.
     const isShared = (id: string): boolean => sharesData(this.#tasks.get(id)?.task.serviceAnnotations);
     const rival = isShared(task.id) ? undefined : rivals.find(({ taskId }) => !isShared(taskId));

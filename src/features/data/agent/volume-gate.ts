@@ -64,7 +64,7 @@ export class VolumeGate {
     if (inspector === undefined || volumes.length === 0) return undefined;
     return backingOff(clock, async (signal) => {
       const obstacle = await this.#obstacle(task, inspector, signal).catch((error: unknown) =>
-        // A leader with stock Docker or an older release does not know the call, so the task starts unchecked.
+        // A leader with stock Docker does not know the call, so the task starts unchecked.
         isSwarmError(error, Code.UNIMPLEMENTED) ? '' : `cannot check its volume ${volumes[0]} yet: ${errorText(error)}`,
       );
       if (obstacle !== '') throw new TemporaryError(obstacle);

@@ -1,5 +1,5 @@
 import {
-  explainOlderLeader,
+  explainStockLeader,
   moveWarningOf,
   msFromTimestamp,
   TaskState,
@@ -19,7 +19,7 @@ export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay wher
 
 const OLDER_LEADER = 'the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
 
-const explain = explainOlderLeader('keep track of local volumes');
+const explain = explainStockLeader('keep track of local volumes');
 
 type Fields<T> = Partial<Omit<T, '$typeName' | '$unknown'>>;
 

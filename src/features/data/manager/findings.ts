@@ -61,7 +61,7 @@ import { isDeclaredAs } from './users.js';
 
 /**
  * How long a service may lack its pin, the constraint for the node of its volumes, before that is reported. A leader of
- * this release restores the pin at once. So after this time, the leader must run stock Docker or an older release,
+ * this release restores the pin at once. So after this time, the leader must run stock Docker,
  * which does not restore it.
  */
 const UNPINNED_MS = 10_000;
@@ -114,7 +114,7 @@ function elsewhereFinding(tx: ReadTransaction, service: Service, tasks: readonly
       severity: 'critical',
       code: 'data-elsewhere',
       what: `service ${nameOf(service)} runs on ${nodeName(tx, task.nodeId)}, but its volume ${record.volume} is on ${home}`,
-      why: `a stock or older leader started it there, with different files; its next task starts on ${home}`,
+      why: `a stock leader started it there, with different files; its next task starts on ${home}`,
       ...remedy('choose which files to use:', argv`swarmctl data assign ${record.volume} --node NODE`),
       sinceMs: createdMs(task),
     };
@@ -131,7 +131,7 @@ function unpinnedFinding(tx: ReadTransaction, service: Service, nowMs: number): 
     severity: 'warning',
     code: 'data-unpinned',
     what: `service ${nameOf(service)} may start without its data`,
-    why: `a deployment under a stock or older leader dropped the constraint that keeps it on ${nodeName(tx, nodeId)}`,
+    why: `a deployment under a stock leader dropped the constraint that keeps it on ${nodeName(tx, nodeId)}`,
     ...remedy(argv`docker service update --constraint-add ${`NODE.id==${nodeId}`} ${nameOf(service)}`),
     sinceMs,
   };
@@ -277,7 +277,7 @@ function collectedFindings(tx: ReadTransaction): readonly Finding[] {
 
 /**
  * Finds a stack that is a second deployment of another stack's project, and uses that stack's volume. Only a leader
- * with stock Docker or an older release accepts such a stack.
+ * with stock Docker accepts such a stack.
  */
 function copyFinding(record: DataRecord, users: VolumeUsers): Finding | undefined {
   const [first] = copiesOn(record, users);

@@ -74,7 +74,7 @@ export class RemoteVolume {
   }
 
   /**
-   * Like `stamp`, but returns undefined for a node that runs stock Docker or an older swarmd, and so cannot write
+   * Like `stamp`, but returns undefined for a node that runs stock Docker, and so cannot write
    * stamps.
    */
   stampIfAble(movedTo?: string, departure?: Departure): Promise<VolumeSight | undefined> {

@@ -94,7 +94,7 @@ function waitingFinding(tx: ReadTransaction, service: Service, task: Task): Find
 }
 
 /**
- * Finds two running database servers on the same files. A node with stock Docker or an older release starts a second
+ * Finds two running database servers on the same files. A node with stock Docker starts a second
  * server without a check, and an upgrade of that node does not stop it.
  */
 function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): Finding | undefined {
@@ -119,7 +119,7 @@ function twoWritersFinding(tx: ReadTransaction, unsorted: readonly Running[]): F
         code: 'data-two-writers',
         subject: second.mount.source,
         what: `${who} both write to ${filesText({ ...second.mount, database: database.name })}`,
-        why: `${TWO_SERVERS}; a stock or older node has started the second one`,
+        why: `${TWO_SERVERS}; a stock node has started the second one`,
         ...remedy(stop, secondServerRemedy(second.service, first.service, rivalry)),
         sinceMs: Math.max(createdMs(first.task), createdMs(second.task)),
         serviceId: second.service.id,

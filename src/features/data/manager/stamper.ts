@@ -25,7 +25,7 @@ import { RemoteVolume } from './remote-volume.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
 
 /**
- * The delay between retries grows to ten minutes, because a node with stock Docker or an older release refuses until it
+ * The delay between retries grows to ten minutes, because a node with stock Docker refuses until it
  * is upgraded. After an upgrade the node reconnects, which triggers an attempt at once.
  */
 const RETRIES = { firstDelayMs: 1_000, maxDelayMs: 10 * MINUTE_MS, perLaneMax: 4 };

@@ -70,7 +70,7 @@ export function ownerWarnings(tx: ReadTransaction, service: Declared): readonly 
 
 /**
  * The services that use the volume beside its owner, and whose stack is a second deployment of the owner's project.
- * They exist only if a leader with stock Docker or an older release has accepted them.
+ * They exist only if a leader with stock Docker has accepted them.
  */
 export function copiesOn(record: DataRecord, users: VolumeUsers): readonly (readonly [Service, ForeignVolume])[] {
   const others = users.declaring(record.volume).filter(({ spec }) => stackOf(spec) !== record.stack);

@@ -69,7 +69,7 @@ export async function followDeployment(
   const hidden = new HiddenValues(deployment.stack);
   const startMs = clock.monotonicMs();
   const ended = new WakeUp();
-  // The number 0 means that a stock or older leader has stored no record, so there is nothing to watch.
+  // The number 0 means that a stock leader has stored no record, so there is nothing to watch.
   await using _watch = mayWatch && deployment.number > 0 ? watchForEnd(connection, deployment, ended) : undefined;
   for (let record = deployment; ; record = await pollBy(connection, deadlineMs, (limited) => reread(limited, record))) {
     const shown = await pollBy(connection, deadlineMs, (limited) => hidden.deployment(limited, record));

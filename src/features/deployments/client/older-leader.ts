@@ -31,7 +31,7 @@ import { stackSurroundings, storeOf, wholeSwarm } from './swarm-copy.js';
 const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
 
 /**
- * Plans a stack for a stock or older leader, which has no Deployments service. The client does the leader's work: it
+ * Plans a stack for a stock leader, which has no Deployments service. The client does the leader's work: it
  * plans on a copy of the swarm, makes the changes one by one, and judges their progress. The deployment's record exists
  * only in the client's memory.
  */
@@ -147,7 +147,7 @@ async function judgeFromApi({ control, call, clock }: Connection, deployment: De
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
   return judgeDeployment(deployment, {
     serviceOf: (id) => services.find((service) => service.id === id),
-    // The list is needed only to find members of a replicated group that wait for each other. A stock or older leader
+    // The list is needed only to find members of a replicated group that wait for each other. A stock leader
     // updates all members at once, so the list can stay empty.
     services: () => [],
     tasksOf: (id) => byService.get(id) ?? [],

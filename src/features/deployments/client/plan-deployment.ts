@@ -26,7 +26,7 @@ import { stackSurroundings, storeOf } from './swarm-copy.js';
 const MESSAGE_BYTES_MAX = 2 ** 20;
 
 /**
- * Asks the leader to plan the stack. A stock or older leader has no Deployments service, so the client then makes the
+ * Asks the leader to plan the stack. A stock leader has no Deployments service, so the client then makes the
  * plan itself.
  */
 export async function planDeployment(
@@ -74,7 +74,7 @@ async function askForPlan(connection: Connection, { stack, declared, claims }: S
 }
 
 /**
- * Adds two checks that a stock or older leader does not make: whether the settings of an existing network would have to
+ * Adds two checks that a stock leader does not make: whether the settings of an existing network would have to
  * change, and whether the stack has changed between the plan and the deployment.
  */
 async function withClientSideChecks(

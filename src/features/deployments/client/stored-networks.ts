@@ -15,7 +15,7 @@ const { NONE, REFUSE } = PlannedStep_Action;
 
 /**
  * Compares the declared networks with those that the stack has already, and returns a plan step for each, by network
- * name. It is for a stock or older leader, which cannot change a network at all. So changed labels give a warning that
+ * name. It is for a stock leader, which cannot change a network at all. So changed labels give a warning that
  * they are not applied, and any other difference refuses the step.
  */
 export function planStoredNetworks(

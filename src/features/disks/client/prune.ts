@@ -1,4 +1,4 @@
-import { explainOlderLeader, shownNodeName, type Node, type PruneResult } from '../../../api/index.js';
+import { explainStockLeader, shownNodeName, type Node, type PruneResult } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { resolveNode } from '../../resolve.js';
@@ -32,6 +32,6 @@ export async function* pruneNodes(
       node,
       result: await connection.cleanup.pruneNode({ nodeId: node.id, dryRun, foreign }, connection.stream),
     }));
-    yield* await Promise.all(asked).catch(explainOlderLeader('prune'));
+    yield* await Promise.all(asked).catch(explainStockLeader('prune'));
   }
 }

@@ -142,7 +142,7 @@ export class CleanupServer implements Component {
 function notAsked(node: Node): PruneResult {
   const skip = (skipped: string): PruneResult => create(PruneResultSchema, { skipped });
   if (isDown(node)) return skip('it is down');
-  if (isStock(node)) return skip('it runs stock Docker or an older swarmd; run docker image prune --all there');
+  if (isStock(node)) return skip('it runs stock Docker; run docker image prune --all there');
   if (node.description !== undefined && !hasAbility(node, CONTAINERS_ABILITY))
     return skip('it runs processes, and has no images');
   return create(PruneResultSchema, { errors: ['it has no session with the leader at the moment: try again'] });

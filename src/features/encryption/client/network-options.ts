@@ -1,5 +1,5 @@
 import {
-  needsNewerLeader,
+  stockLeaderRefusal,
   onLatest,
   type Cluster,
   type IngressChange,
@@ -48,7 +48,7 @@ async function request(connection: Connection, networkOptions: NetworkOptionsCha
       control.updateCluster({ clusterId: id, clusterVersion: meta?.version, spec, networkOptions }, call),
   );
   if (cluster !== undefined && ingress !== undefined) return { cluster, ingress };
-  throw needsNewerLeader('give networks default options');
+  throw stockLeaderRefusal('give networks default options');
 }
 
 function awaitsTasks({ services, tasks }: IngressChange): boolean {

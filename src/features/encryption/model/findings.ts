@@ -9,7 +9,7 @@ import {
   type Node,
 } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
-import { olderManagersWords } from '../../../specs/node-programs.js';
+import { stockManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   encryptsByDefault,
@@ -72,7 +72,7 @@ function clearText(networks: readonly Network[]): readonly Fact[] {
       severity: 'note',
       code: 'clear-text',
       what: `traffic between nodes is not encrypted in network ${listOf(clear.map(networkName))}`,
-      why: 'networks cannot change, and these were created before encryption was turned on, or by a stock or older leader',
+      why: 'networks cannot change, and these were created before encryption was turned on, or by a stock leader',
       ...remedy('create them again', ...steps),
     },
   ];
@@ -85,7 +85,7 @@ function ignoringManagers(nodes: readonly Node[]): readonly Fact[] {
     {
       severity: 'note',
       code: 'encryption-ignored',
-      what: olderManagersWords(names),
+      what: stockManagersWords(names),
       why: 'while such a manager leads, new networks are not encrypted unless they ask for it',
       ...remedy('run this release of swarmd there, or:', argv`swarmctl node demote ${names}`),
     },

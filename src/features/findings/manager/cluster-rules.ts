@@ -17,7 +17,7 @@ import {
 import { argv, listOf, remedy } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { lossesUnder, olderManagers } from '../../labels/model/label-losses.js';
-import { olderManagersWords } from '../../../specs/node-programs.js';
+import { stockManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
@@ -66,7 +66,7 @@ export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readon
       severity: 'warning',
       code: 'older-managers',
       subject: '',
-      what: olderManagersWords(managers),
+      what: stockManagersWords(managers),
       why: `while such a manager leads: ${lines.sort().join('; ')}`,
       ...remedy('run this release of swarmd there, or:', argv`swarmctl node demote ${managers}`),
       sinceMs: nowMs,

@@ -34,7 +34,7 @@ export async function readSentFiles(
   return new Map(chosen.map(([, file]) => [file, all.subarray(end, (end += file.size))]));
 }
 
-/** What a rollback does to the files in the stack's volumes. Empty under a stock or older leader, which cannot tell. */
+/** What a rollback does to the files in the stack's volumes. Empty under a stock leader, which cannot tell. */
 export async function rollbackChanges(
   connection: Connection,
   { name: stack, services }: { readonly name: string; readonly services: readonly Service[] },

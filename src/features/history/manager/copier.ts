@@ -23,7 +23,7 @@ export interface CopierDeps extends DialDeps {
 interface Failure {
   /** On the monotonic clock. */
   readonly atMs: number;
-  /** False if the manager does not know the call, because it runs stock Docker or an older release. */
+  /** False if the manager does not know the call, because it runs stock Docker. */
   readonly keepsHistory: boolean;
 }
 

@@ -1,6 +1,6 @@
 import {
   create,
-  explainOlderLeader,
+  explainStockLeader,
   OfferedNode_Answer,
   PushImageRequestSchema,
   type Node,
@@ -110,7 +110,7 @@ async function offered(
 ): Promise<OfferImageResponse> {
   return await images
     .offerImage(request, { signal, timeoutMs: OFFER_TIMEOUT_MS })
-    .catch(explainOlderLeader('pass images on'));
+    .catch(explainStockLeader('pass images on'));
 }
 
 /** The image archive without its lowest layers, which all nodes already have. */

@@ -5,7 +5,7 @@ import { withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
 /**
- * Has the leader ask nodes what they have, such as volumes or ports in use. Undefined under a stock or older leader,
+ * Has the leader ask nodes what they have, such as volumes or ports in use. Undefined under a stock leader,
  * which does not know the call.
  */
 export async function listInventory(

@@ -66,7 +66,7 @@ export class InventoryServer {
       const listener = agents.listener(node.id, 'takesInventory');
       if (listener === undefined) {
         if (agents.listener(node.id, 'takesTunnels') !== undefined) return unanswered('it runs an older swarmd');
-        if (isStock(node)) return unanswered('it runs stock Docker or an older swarmd');
+        if (isStock(node)) return unanswered('it runs stock Docker');
         await sleep(clock, SESSION_POLL_MS, signal);
         continue;
       }

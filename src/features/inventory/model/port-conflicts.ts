@@ -38,7 +38,7 @@ export async function checkPorts(
   const nodeIds = [...new Set(uses.flatMap(({ nodes }) => nodes.map(({ id }) => id)))];
   const answers = await ask(create(InventoryQuerySchema, { ports: uses.flatMap(({ ports }) => ports), nodeIds }));
   if (answers === undefined) {
-    const text = 'the leader runs stock Docker or an older swarmd, and cannot tell whether new ports are free';
+    const text = 'the leader runs stock Docker, and cannot tell whether new ports are free';
     return { conflicts: [], warnings: uses.map(({ service }) => ({ service, text })) };
   }
   const byNode = new Map(answers.map((answer) => [answer.nodeId, answer]));

@@ -21,7 +21,7 @@ import { cronRun } from './cron-state.js';
 /** Whether the request asks for a run now. @throws SwarmError if the service cannot have one. */
 function isRunWanted(requested: ServiceSpec | undefined, stored: ServiceSpec | undefined): boolean {
   const trigger = requested?.annotations?.labels[CRON_RUN_LABEL];
-  // A stock or older manager may have stored the label. It then comes back in every request, and asks for nothing.
+  // A stock manager may have stored the label. It then comes back in every request, and asks for nothing.
   if (trigger === undefined || trigger === stored?.annotations?.labels[CRON_RUN_LABEL]) return false;
   if (trigger !== 'now') throw wrongLabel(CRON_RUN_LABEL, trigger, 'must be now');
   if (cronSettings(requested) !== undefined) return true;

@@ -101,7 +101,7 @@ export function comparedRun(
 export function scheduledSinceMs({ spec, meta }: Service): number {
   const since = Date.parse(spec?.annotations?.labels[CRON_SINCE_LABEL] ?? '');
   if (!Number.isNaN(since)) return since;
-  // The label is missing if a stock or older manager wrote the spec, so the last update counts.
+  // The label is missing if a stock manager wrote the spec, so the last update counts.
   const { seconds = 0n } = meta?.updatedAt ?? {};
   return Number(seconds) * 1000;
 }

@@ -9,7 +9,7 @@ const SERVICE_PARSERS = [cronSettings, requestedStackSettings];
 const RULE_PARSERS = LABEL_RULES.map((rule) => (spec: ServiceSpec | undefined) => usesLabel(rule, spec));
 
 /**
- * Rejects a service with invalid labels, unless they are already stored like this. A stock or older manager may have
+ * Rejects a service with invalid labels, unless they are already stored like this. A stock manager may have
  * accepted them, and every later command of a user would fail otherwise.
  */
 export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined): void {

@@ -1,7 +1,7 @@
 import { nodeName, NodeRole, unlessWrong, type Node, type ServiceSpec } from '../../../api/index.js';
 import { SINCE_0_9 } from '../../../specs/abilities.js';
 import { usesLabel } from './label-rules.js';
-import { managersWithout, olderManagersWords } from '../../../specs/node-programs.js';
+import { managersWithout, stockManagersWords } from '../../../specs/node-programs.js';
 import { LABELS } from './list.js';
 
 /** What would happen to a service while a manager without the ability leads. */
@@ -42,7 +42,7 @@ export function olderManagerWarnings(
 ): readonly string[] {
   const { losses, managers } = lossesUnder(nodes, spec, more);
   if (losses.length === 0) return [];
-  return [`${olderManagersWords(managers)}. While such a manager leads, ${losses.join('; ')}. Upgrade or demote it`];
+  return [`${stockManagersWords(managers)}. While such a manager leads, ${losses.join('; ')}. Upgrade or demote it`];
 }
 
 /** The same for a client, which asks for the managers only if the service has something to lose. */

@@ -3,7 +3,6 @@ import {
   LoginCheck,
   Registries,
   RegistryLoginSchema,
-  STOCK_OR_OLDER,
   imageOfSpec,
   timestampFromMs,
   type RegistryLogin,
@@ -126,7 +125,7 @@ async function checkAt(
     return (await createClient(LoginCheck, channel).checkLogin({ prefix, helper }, { signal, timeoutMs })).error;
   } catch (error) {
     signal.throwIfAborted();
-    if (isSwarmError(error, Code.UNIMPLEMENTED)) return `it runs ${STOCK_OR_OLDER}; upgrade or demote it`;
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return `it runs stock Docker; upgrade or demote it`;
     return helper === '' ? '' : `it could not be asked: ${errorText(error)}`;
   }
 }

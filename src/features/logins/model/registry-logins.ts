@@ -37,7 +37,7 @@ export function loginForImage(tx: ReadTransaction, image: string): StoredLogin |
   return loginAt(tx, prefixesOf(image));
 }
 
-/** What would happen to the service's pulls while a stock or older manager leads. */
+/** What would happen to the service's pulls while a stock manager leads. */
 export function loginLosses(tx: ReadTransaction, spec: ServiceSpec | undefined): readonly string[] {
   const login = loginForImage(tx, imageOfSpec(spec?.task));
   return login === undefined ? [] : [`nodes pull without the login for ${login.prefix}`];

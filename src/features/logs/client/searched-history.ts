@@ -13,8 +13,7 @@ import { Tail } from './tail.js';
 /** The largest tail that a request can hold. */
 const TAIL_MAX = 2 ** 32 - 1;
 
-const OLDER_MANAGER =
-  'the logs of removed containers are missing, because a manager runs stock Docker or an older swarmd';
+const OLDER_MANAGER = 'the logs of removed containers are missing, because a manager runs stock Docker';
 
 /**
  * Reads the history of a query: the matching lines that nodes have stored, merged with those that only containers have.
@@ -76,7 +75,7 @@ export class SearchedHistory {
     if (stored === undefined) return [this.#fromContainers(selector)];
     const request = { stack: stored.stack, services: stored.services, sinceMs, untilMs, text, tail: this.#tailLines };
     const pages = this.#reportingGaps(this.connection.storedLogs.searchLogs(request, { signal }));
-    // A stock or older manager does not know this RPC. `first` is undefined then, and only containers are read.
+    // A stock manager does not know this RPC. `first` is undefined then, and only containers are read.
     const first = (await pages.next().catch(unlessUnknown))?.value;
     stored.check?.(first?.services ?? []);
     if (first !== undefined) return [this.#linesOf(pages), this.#fromContainers({ taskIds: first.liveTaskIds })];

@@ -33,10 +33,7 @@ function diverged({ name, nodeId }: ManagerReport, hasLeader: boolean): Diagnosi
       ? remedy(
           'once it has stopped by itself, give up its changes by running on that machine:',
           argv`swarmd recover`,
-          rejoin(
-            'a stock or older manager does not stop, nor one that knows newer managers, so give them up with:',
-            nodeId,
-          ),
+          rejoin('a stock manager does not stop, nor one that knows newer managers, so give them up with:', nodeId),
         )
       : remedy(
           'start all managers, so that those with the same log can elect a leader',

@@ -28,7 +28,7 @@ export function diagnoseCopies(leader: Examination | undefined): readonly Diagno
     const outcome =
       unstopped.length === 0
         ? 'it is refused, and runs no tasks'
-        : `it is refused, but ${placesOf(unstopped)} runs stock Docker or an older swarmd: it keeps the containers that it has, and takes over if the node goes down`;
+        : `it is refused, but ${placesOf(unstopped)} runs stock Docker: it keeps the containers that it has, and takes over if the node goes down`;
     return {
       severity: unstopped.length === 0 ? 'warning' : 'critical',
       code: 'node-copied',

@@ -1,4 +1,4 @@
-import { STOCK_OR_OLDER, type Finding, type Paths, type UncheckedNodes } from '../../../api/index.js';
+import { type Finding, type Paths, type UncheckedNodes } from '../../../api/index.js';
 import { Code, errorText, isSwarmError } from '../../../base/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { findingFrom } from '../../findings/manager/index.js';
@@ -48,7 +48,7 @@ export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSi
   } catch (error) {
     signal.throwIfAborted();
     const isUnknown = isSwarmError(error, Code.UNIMPLEMENTED);
-    return noPathCheck(isUnknown ? `the leader or this manager runs ${STOCK_OR_OLDER}; upgrade it` : errorText(error));
+    return noPathCheck(isUnknown ? `this manager or the leader runs stock Docker; upgrade it` : errorText(error));
   }
 }
 

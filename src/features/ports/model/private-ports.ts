@@ -38,7 +38,7 @@ export function parsePrivatePorts(value: string): Parsed {
   return ports.size === 0 ? { problem: 'must name at least one port' } : { ports: [...ports.values()] };
 }
 
-/** The private ports of a spec. None if the label is invalid, which only a stock or older manager accepts. */
+/** The private ports of a spec. None if the label is invalid, which only a stock manager accepts. */
 export function privatePortsOf(spec: TaskSpec | undefined): readonly PrivatePort[] {
   const value = containerLabelsOf(spec)[PUBLISH_LABEL];
   if (value === undefined) return NONE;

@@ -1,10 +1,9 @@
 import { shownNodeName, type DataVolume, type Node } from '../../../api/index.js';
 import { commandLine, listOf } from '../../../base/index.js';
-import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { previewsAmong, previewWords } from '../../../specs/preview-tasks.js';
 import type { Connection } from '../../connection.js';
 import { volumesOn, type NodeVolumes } from '../../data/client/node-volumes.js';
-import { leaderLacks } from '../../leader-abilities.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { prefixOf } from '../model/records.js';
 import { moveCommand } from '../../data/model/move-command.js';
 import { readPreviews } from './previews.js';
@@ -17,14 +16,14 @@ export interface DrainedPreviews {
 }
 
 /**
- * The volumes with which a safe drain has to deal, and apart from them what previews have on the node. An older leader
+ * The volumes with which a safe drain has to deal, and apart from them what previews have on the node. A stock leader
  * drains a preview like any other stack.
  */
 export async function volumesToDrain(
   connection: Connection,
   node: Node,
 ): Promise<NodeVolumes & { readonly previews: DrainedPreviews }> {
-  if (await leaderLacks(connection, SINCE_0_15))
+  if (isLeaderStock((await connection.control.listNodes({}, connection.call)).nodes))
     return { ...(await volumesOn(connection, node)), previews: { names: [], volumes: [] } };
   const [{ recorded, unrecorded, spread }, previews, { tasks }] = await Promise.all([
     volumesOn(connection, node),

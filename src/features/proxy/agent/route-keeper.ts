@@ -92,7 +92,7 @@ export class RouteKeeper {
         }
       } catch (error) {
         signal.throwIfAborted();
-        // A stock or older leader does not know the call, so asking it again is useless. The proxy keeps the routes
+        // A stock leader does not know the call, so asking it again is useless. The proxy keeps the routes
         // file that it has.
         if (isSwarmError(error, Code.UNIMPLEMENTED)) await aborted(signal);
         reportBug(this.deps.log, error);

@@ -19,7 +19,7 @@ export async function awaitRoutes(connection: Connection): Promise<AwaitedRoutes
   for (; ; await sleep(clock, POLL_MS, signal)) {
     const status = await withRetries(connection, () => proxy.readProxy({}, call)).catch(unlessUnknown);
     if (status?.settings === undefined) {
-      const why = status === undefined ? 'the leader runs stock Docker or an older swarmd' : 'the proxy is disabled';
+      const why = status === undefined ? 'the leader runs stock Docker' : 'the proxy is disabled';
       return { routes: [], warnings: [`host names get no new routes, because ${why}`] };
     }
     const warning = lagOf(status);

@@ -248,7 +248,7 @@ function orderProblem(
   if (pointsElsewhere(record) && !isCaUnusable) return undefined;
   const certificate = ordered && !isFromFormerCa(ordered, settings) ? ordered.certificate : undefined;
   const isLate = ordered?.certificate !== undefined && nowMs >= lastTenthMs(ordered.certificate);
-  // Without a failure, the time counts from when the order became due: a stock or older leader never tries one.
+  // Without a failure, the time counts from when the order became due: a stock leader never tries one.
   const sinceMs = failure?.sinceMs ?? Math.max(record.sinceMs, ordered?.renewAtMs ?? 0);
   const urgentMs = failure === undefined ? MISSING_MS : FAILING_MS;
   if (nowMs - sinceMs < (certificate === undefined || isLate ? urgentMs : DAY_MS)) return undefined;

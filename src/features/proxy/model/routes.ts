@@ -16,7 +16,7 @@ export interface Route extends Host {
   /** The service's virtual address and the port. Empty if the route is not served, or has no address yet. */
   readonly backend: string;
   /**
-   * Why the route is not served, or empty. Current leaders refuse such a route, so it was stored by a stock or older
+   * Why the route is not served, or empty. Current leaders refuse such a route, so it was stored by a stock
    * leader, or by the automatic rollback of a service.
    */
   readonly problem: string;

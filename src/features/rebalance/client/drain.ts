@@ -8,13 +8,12 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { pollUntil } from '../../../base/index.js';
-import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { DRAIN_LABEL, movedFrom, MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { memberWords, type SwarmObjects } from '../../../specs/member-health.js';
 import { awaitedByDrain } from '../../../specs/member-waits.js';
 import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { pollBy, type Connection, type Report } from '../../connection.js';
-import { leaderLacks } from '../../leader-abilities.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { whyTasksWait } from '../model/index.js';
 
 /** Poll interval while a drain is in progress. */
@@ -54,8 +53,8 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
   const { node } = await control.getNode({ nodeId }, call);
   const { tasks } = await control.listTasks({ filters: { nodeIds: [nodeId] } }, call);
   const all = tasks.filter((task) => taskState(task) <= TaskState.RUNNING);
-  // An older leader waits for the tasks of previews too.
-  const isAllAwaited = all.every(mayHoldUpDrain) || (await leaderLacks(connection, SINCE_0_15));
+  // A stock leader waits for the tasks of previews too.
+  const isAllAwaited = all.every(mayHoldUpDrain) || isLeaderStock((await control.listNodes({}, call)).nodes);
   const live = isAllAwaited ? all : all.filter(mayHoldUpDrain);
   if (node?.spec?.availability === NodeSpec_Availability.DRAIN) {
     // A node that is down cannot report that its tasks have stopped.

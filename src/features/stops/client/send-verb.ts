@@ -1,4 +1,4 @@
-import { explainOlderLeader, type Deployments, type StackServicesResponse } from '../../../api/index.js';
+import { explainStockLeader, type Deployments, type StackServicesResponse } from '../../../api/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
 import type { Verb } from '../model/verbs.js';
 
@@ -11,5 +11,5 @@ export function sendVerb(
   request: Parameters<VerbCalls['stopStack']>[0],
 ): Promise<StackServicesResponse> {
   const otherwise = `use swarmctl service ${verb === 'restart' ? 'restart' : 'scale'}`;
-  return deployments[`${verb}Stack`](request, call).catch(explainOlderLeader(`${verb} a stack`, otherwise));
+  return deployments[`${verb}Stack`](request, call).catch(explainStockLeader(`${verb} a stack`, otherwise));
 }

@@ -44,6 +44,6 @@ export function withoutAgent({ name, task }: Destination, node: Node | undefined
     task === undefined
       ? 'upgrade it'
       : `use ssh -t ${shellWord(name.startsWith('-') ? 'HOST' : name)} docker exec -it ${taskName(task)} sh`;
-  const text = `node ${name} runs stock Docker or an older swarmd, which managers cannot open a tunnel to: ${remedy}`;
+  const text = `node ${name} runs stock Docker, which managers cannot open a tunnel to: ${remedy}`;
   return nodeFailure('unsupported', text);
 }

@@ -1,4 +1,3 @@
-import { STOCK_OR_OLDER } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, within, type Clock } from '../../../base/index.js';
 import type { RaftGroup } from '../../../consensus/group/index.js';
 import {
@@ -47,7 +46,7 @@ export async function askManagers<T>(
     } catch (error) {
       warnings.push(
         isSwarmError(error, Code.UNIMPLEMENTED)
-          ? `manager ${name} runs ${STOCK_OR_OLDER}, which serves no users and keeps no audit log: upgrade it`
+          ? `manager ${name} runs stock Docker, which serves no users and keeps no audit log: upgrade it`
           : `manager ${name} does not answer, so ${ifSilent}: ${errorText(error)}`,
       );
       return [];
