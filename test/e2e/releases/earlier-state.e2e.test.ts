@@ -283,6 +283,19 @@ const OLD_COPIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'board-web-1.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
     group_spread: 'UNKNOWN UNKNOWN',
   },
+  '0.15.0': {
+    'attic_assigned on m1': 'OWN_WRITES ASSIGN',
+    'attic_changed on m1': 'OWN_WRITES OTHER_WRITER',
+    'attic_folder.uploads on m1': 'CONTAINED MOVE',
+    'attic_lost on m1': 'CONTAINED MOVE',
+    'attic_lost on w3': 'OWN_WRITES RESTORE',
+    'attic_moved on m1': 'CONTAINED MOVE',
+    'attic_replaced on w2': 'CONTAINED MOVE',
+    'attic_replaced.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
+    'attic_restored.swarmkit-old on m1': 'OWN_WRITES RESTORE',
+    'board-web-1.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
+    group_spread: 'OWN_WRITES SCALING',
+  },
 };
 
 requires(STACKS)('the old copies of an earlier release', () => {

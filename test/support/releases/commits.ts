@@ -12,6 +12,7 @@ export const COMMITS = {
   '0.12.0': '426a6a85',
   '0.13.0': 'a7cbd752',
   '0.14.0': '2a90b9ef',
+  '0.15.0': 'd496b76f',
 } as const;
 
 export type Release = keyof typeof COMMITS;
