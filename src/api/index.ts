@@ -47,6 +47,7 @@ export * from './spec/constraint.js';
 export * from './spec/defaults.js';
 export * from './spec/generic-resources.js';
 export * from './pull-failure.js';
+export * from './service-login.js';
 export * from './spec/image-reference.js';
 export * from './spec/label-values.js';
 export * from './spec/mounts.js';

@@ -1,6 +1,7 @@
 import { Code, errorText, isSwarmError, SwarmError } from '../base/index.js';
 import { HIDDEN, maskedText, withoutValues } from './hidden-text.js';
 import { shortenReported } from './problem-report.js';
+import { loginFields, SECRET_LOGIN_FIELDS } from './service-login.js';
 
 /** The query of a URL has the account, or the signature that allows a download. */
 const URL_QUERY = /(https?:\/\/[^\s"?]{1,2048}\?)[^\s"]+/g;
@@ -20,14 +21,9 @@ export function withPullFailure(error: unknown, failure: string | undefined): un
 
 /** The secrets of an `X-Registry-Auth` header, also as a registry receives them. */
 function credentialsIn(registryAuth: string): readonly string[] {
-  try {
-    const given = Object.entries(JSON.parse(Buffer.from(registryAuth, 'base64').toString()) as object);
-    const fields = new Map(given.map(([name, value]) => [name.toLowerCase(), typeof value === 'string' ? value : '']));
-    const basic = Buffer.from(`${fields.get('username')}:${fields.get('password')}`).toString('base64');
-    const secrets = ['password', 'auth', 'identitytoken', 'registrytoken'].map((name) => fields.get(name) ?? '');
-    return [registryAuth, basic, ...secrets];
-  } catch {
-    // Engines ignore a header that they cannot read.
-    return [registryAuth];
-  }
+  const fields = loginFields(registryAuth);
+  // Engines ignore a header that they cannot read.
+  if (fields === undefined) return [registryAuth];
+  const basic = Buffer.from(`${fields.get('username')}:${fields.get('password')}`).toString('base64');
+  return [registryAuth, basic, ...SECRET_LOGIN_FIELDS.map((name) => fields.get(name) ?? '')];
 }

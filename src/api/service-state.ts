@@ -1,9 +1,4 @@
-import {
-  UpdateStatus_UpdateState,
-  type ContainerSpec_PullOptions,
-  type Service,
-  type ServiceSpec,
-} from './messages.js';
+import { UpdateStatus_UpdateState, type Service, type ServiceSpec } from './messages.js';
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
 
@@ -31,13 +26,6 @@ export function hasRolledItselfBack(service: Service): boolean {
 export function isLastUpdateRollback({ updateStatus }: Service): boolean {
   const state = updateStatus?.state;
   return state === ROLLBACK_STARTED || state === ROLLBACK_PAUSED || state === ROLLBACK_COMPLETED;
-}
-
-/** The spec with these credentials for its image, if there are any. */
-export function withPullOptions(spec: ServiceSpec, pullOptions: ContainerSpec_PullOptions | undefined): ServiceSpec {
-  if (pullOptions === undefined || spec.task?.runtime.case !== 'container') return spec;
-  const container = { ...spec.task.runtime.value, pullOptions };
-  return { ...spec, task: { ...spec.task, runtime: { case: 'container', value: container } } };
 }
 
 export const NAMESPACE_LABEL = 'com.docker.stack.namespace';

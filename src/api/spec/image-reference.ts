@@ -14,6 +14,7 @@ export interface ImageReference {
 
 const DEFAULT_DOMAIN = 'docker.io';
 const LEGACY_DEFAULT_DOMAIN = 'index.docker.io';
+const HUB_ALIASES = [LEGACY_DEFAULT_DOMAIN, 'registry-1.docker.io', 'registry.hub.docker.com', 'hub.docker.com'];
 const OFFICIAL_PREFIX = 'library/';
 
 /** Longest repository path, in characters. Source: the distribution reference grammar. */
@@ -57,6 +58,35 @@ export function parseImageReference(text: string): ImageReference {
     throw invalid(`repository name must not be more than ${PATH_LENGTH_MAX} characters`);
   }
   return { domain, path, tag, digest };
+}
+
+/** Undefined for an id, or for what is no name of an image. */
+export function namedImage(image: string): ImageReference | undefined {
+  try {
+    return image.startsWith('sha256:') ? undefined : parseImageReference(image);
+  } catch {
+    return undefined;
+  }
+}
+
+/** The registry of an image, spelled as by {@link registryOfServer}. Undefined if it has none. */
+export function registryOfImage(image: string): string | undefined {
+  const reference = namedImage(image);
+  return reference && registryOfServer(reference.domain);
+}
+
+/** One spelling for all addresses of a registry: `https://Example.org:443/v2/` is `example.org`. */
+export function registryOfServer(address: string): string {
+  const [host] = cutAt(
+    address
+      .trim()
+      .toLowerCase()
+      .replace(/^https?:\/\//, ''),
+    '/',
+  );
+  // Without its port, a name without a dot would be an account of Docker Hub.
+  const plain = /[.\]]|^localhost:/.test(host) ? host.replace(/:443$/, '') : host;
+  return HUB_ALIASES.includes(plain) ? DEFAULT_DOMAIN : plain;
 }
 
 /** The first component is a registry only if it looks like one: a dot, a port, capitals, or localhost. */

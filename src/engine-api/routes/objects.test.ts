@@ -5,6 +5,8 @@ import { describe, expect, test } from 'vitest';
 import { arbitraryMessage } from '../../api/arbitrary-message.test-helper.js';
 import {
   ConfigSchema,
+  loginFields,
+  UpdateServiceResponseSchema,
   NodeDescriptionSchema,
   NodeRole,
   NodeSpec_Availability,
@@ -350,6 +352,32 @@ describe('services', () => {
     expect(auth()).toBe('first');
     await update('&registryAuthFrom=spec');
     expect(auth()).toBe('first');
+  });
+
+  test('keep a login only for its registry, which is that of its image unless it names one', async () => {
+    const { world, update, auth } = await web();
+    // A stock leader stores whatever it is sent.
+    world.control = {
+      ...world.control,
+      updateService: async ({ serviceId = '', spec }) => {
+        const old = world.fixture.get('service', serviceId);
+        const service = create(ServiceSchema, { id: serviceId, meta: old?.meta, spec, previousSpec: old?.spec });
+        await world.fixture.store.update((tx) => tx.update('service', service));
+        return create(UpdateServiceResponseSchema, { service });
+      },
+    };
+    const login = (fields: object) => ({ 'x-registry-auth': btoa(JSON.stringify({ password: 'sesame', ...fields })) });
+    const serverAfter = async (Image: string, query = '', headers = {}) => {
+      await update(query, { TaskTemplate: { ContainerSpec: { Image } } }, headers);
+      return loginFields(auth() ?? '')?.get('serveraddress') ?? auth();
+    };
+    expect(await serverAfter('a.org/web')).toBeUndefined();
+    expect(await serverAfter('a.org/web', '', login({}))).toBe('a.org');
+    expect(await serverAfter('b.org/web', '', login({ ServerAddress: '' }))).toBe('b.org');
+    expect(await serverAfter('b.org/db:2')).toBe('b.org');
+    expect(await serverAfter('c.org/db')).toBeUndefined();
+    expect(await serverAfter('c.org/db', '&registryAuthFrom=previous-spec')).toBeUndefined();
+    expect(await serverAfter('c.org/db', '', login({ serveraddress: 'a.org' }))).toBeUndefined();
   });
 
   test.each([

@@ -4,6 +4,8 @@ import {
   nameServerWarnings,
   UpdateServiceRequest_Rollback,
   serviceNetworks,
+  imageOfSpec,
+  withOwnLogin,
   withPullOptions,
   type ContainerSpec,
   type ContainerSpec_PullOptions,
@@ -16,7 +18,7 @@ import { rollbackWarnings } from '../../features/deployments/manager/index.js';
 import { databasesLeftBy } from '../../features/data/manager/index.js';
 import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
 import { labelWarnings } from '../../features/labels/manager/index.js';
-import { loginLosses } from '../../features/logins/model/index.js';
+import { loginLosses, withServerAddress } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { checkLeaderKnowsAuth } from '../../features/proxy/client/auth-leader.js';
 import { askOlderManagerWarnings } from '../../features/labels/model/label-losses.js';
@@ -114,7 +116,8 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
   const body = await readJsonBody(request);
   const call = managerCall(context, request);
   const given = serviceSpecFromJson(body, request.version, () => randomName(context.random));
-  const spec = withPullOptions(await resolveNetworks(given, context, request), registryAuth(request));
+  const resolved = await resolveNetworks(given, context, request);
+  const spec = withOwnLogin(withPullOptions(resolved, givenLogin(request, given)), undefined);
   await checkLeaderKnowsAuth({ control: call.control, call: call.options }, spec);
   const ofChecks = await checkWarnings(context, request, { spec });
   const created = call.control.createService({ spec }, call.options);
@@ -212,7 +215,8 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const resolved = await resolveNetworks(given, context, request);
   const current = await resolveService(control, request.params['id'] ?? '', false, options);
   const spec = carryOver(request.version, resolved, current.spec);
-  const pullOptions = registryAuth(request) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
+  const pullOptions =
+    givenLogin(request, spec) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
   await checkLeaderKnowsAuth({ control, call: options }, spec);
   const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
@@ -222,7 +226,8 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
     {
       serviceId: current.id,
       serviceVersion: { index },
-      spec: withPullOptions(spec, pullOptions),
+      // A stock leader would store the login of another registry.
+      spec: withOwnLogin(withPullOptions(spec, pullOptions), current),
       rollback,
     },
     options,
@@ -256,9 +261,9 @@ function rollbackOption(given: string): UpdateServiceRequest_Rollback {
 }
 
 /** Credentials in the request, which nodes receive with the service. */
-function registryAuth(request: HttpRequest): ContainerSpec_PullOptions | undefined {
-  const encoded = request.headers.get('x-registry-auth') ?? '';
-  return encoded === '' ? undefined : create(ContainerSpec_PullOptionsSchema, { registryAuth: encoded });
+function givenLogin(request: HttpRequest, spec: ServiceSpec): ContainerSpec_PullOptions | undefined {
+  const registryAuth = withServerAddress(request.headers.get('x-registry-auth') ?? '', imageOfSpec(spec.task));
+  return registryAuth === '' ? undefined : create(ContainerSpec_PullOptionsSchema, { registryAuth });
 }
 
 /** The credentials of the current or previous spec. An update without new credentials keeps them. */

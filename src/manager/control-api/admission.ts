@@ -1,5 +1,5 @@
 // Extension point: features complete and check objects in the transaction of a request, so any error refuses it.
-import type { NetworkSpec, Node, Service, ServiceSpec } from '../../api/index.js';
+import { withOwnLogin, type NetworkSpec, type Node, type Service, type ServiceSpec } from '../../api/index.js';
 import { checkTakeovers } from '../../features/adoption/model/admission.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/index.js';
@@ -16,7 +16,7 @@ import type { ServiceDraft, WriteContext } from './deps.js';
 
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-  const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(spec)));
+  const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(withOwnLogin(spec, old))));
   return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec), old);
 }
 

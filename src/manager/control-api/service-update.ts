@@ -7,6 +7,7 @@ import {
   timestampFromMs,
   seenAt,
   stackOf,
+  withOwnLogin,
   changesOnlyDeprecatedNetworks,
   type Meta,
   type Service,
@@ -44,7 +45,7 @@ export function updated(old: Service, spec: ServiceSpec, version: Version, nowMs
     spec: sharing(spec, old.spec),
     // The version before this update, so it always differs from the object's own version. Do not compare the two.
     specVersion: create(VersionSchema, { index: old.meta?.version?.index ?? 0n }),
-    ...(old.spec === undefined ? {} : { previousSpec: asByPerson(old.spec) }),
+    ...(old.spec === undefined ? {} : { previousSpec: asByPerson(withOwnLogin(old.spec, old)) }),
     ...(old.specVersion === undefined ? {} : { previousSpecVersion: old.specVersion }),
   };
 }
@@ -66,7 +67,7 @@ export function rolledBack(
     // Copied, because `seenAt` relies on every change of a spec storing a new object.
     spec: { ...prepare(old.previousSpec) },
     ...(old.previousSpecVersion === undefined ? {} : { specVersion: old.previousSpecVersion }),
-    ...(old.spec === undefined ? {} : { previousSpec: asByPerson(old.spec) }),
+    ...(old.spec === undefined ? {} : { previousSpec: asByPerson(withOwnLogin(old.spec, old)) }),
     ...(old.specVersion === undefined ? {} : { previousSpecVersion: old.specVersion }),
     updateStatus: create(UpdateStatusSchema, {
       state: UpdateStatus_UpdateState.ROLLBACK_STARTED,

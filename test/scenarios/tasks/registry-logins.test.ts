@@ -1,8 +1,23 @@
+import { clone } from '@bufbuild/protobuf';
 import { assert, describe, expect, it } from 'vitest';
 
-import { imageOfSpec, TaskState, taskState, type Task } from '../../../src/api/index.js';
+import {
+  containerOfSpec,
+  ContainerSpec_PullOptionsSchema,
+  create,
+  imageOfSpec,
+  ServiceSpecSchema,
+  TaskState,
+  taskState,
+  withPullOptions,
+  Control,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../src/api/index.js';
 import { aborted, NEVER, sleep } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
+import { createClient } from '../../../src/rpc/index.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
@@ -159,6 +174,74 @@ describe('a login with a password', () => {
     expect((await login('a.org', 'x')).err).toContain('while m2 leads: it runs stock Docker');
     await service(`${WEB} --replicas 0`);
     expect(await after(1)).toContainEqual(expect.stringContaining('for web, nodes pull without the login for a.org'));
+  });
+});
+
+describe("a service's own login", () => {
+  const OWN = 'a.org/shop/web:1';
+  const LOGINS = {
+    'that names its registry': { username: 'ci', password: 'MARKER-1', serveraddress: 'https://A.org/v2/' },
+    'that names no registry': { Username: 'ci', password: 'MARKER-1' },
+  };
+
+  function withImage(spec: ServiceSpec | undefined, image: string): ServiceSpec {
+    const changed = clone(ServiceSpecSchema, create(ServiceSpecSchema, spec));
+    Object.assign(containerOfSpec(changed.task) ?? {}, { image });
+    return changed;
+  }
+
+  async function withLogin(fields: object) {
+    const swarm = await begin();
+    const { cluster, service, runs } = swarm;
+    const stored = () => cluster.store.view((tx) => tx.find('service', by.name('web')))[0] as Service;
+    /** Writes past the Control service, as a stock leader would. */
+    const store = (change: (old: Service) => Partial<Service>) =>
+      cluster.wait(cluster.store.update((tx) => tx.update('service', { ...stored(), ...change(stored()) })));
+    await service(`create --name web --image ${OWN} --replicas 0`);
+    const login = create(ContainerSpec_PullOptionsSchema, { registryAuth: btoa(JSON.stringify(fields)) });
+    await store(({ spec }) => ({ spec: spec && withPullOptions(spec, login) }));
+    await service('update web --replicas 1');
+    await runs(OWN);
+    return { ...swarm, store, stored };
+  }
+
+  it.each(Object.entries(LOGINS))('%s stays there through updates and rollbacks', async (_, fields) => {
+    const { cluster, service, registry, runs, stored } = await withLogin(fields);
+    const control = createClient(Control, cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET));
+    for (const image of ['a.org/shop/db:2', 'b.org/web:3', 'a.org/shop/web:4', 'a.org:5000/web:5']) {
+      const { id: serviceId, meta, spec } = stored();
+      const request = { serviceId, serviceVersion: meta?.version, spec: withImage(spec, image) };
+      await cluster.wait(control.updateService(request, { signal: NEVER }));
+      await runs(image);
+    }
+    expect(containerOfSpec(stored().spec?.task)?.pullOptions).toBeUndefined();
+    await service('rollback web');
+    await runs('web:4');
+    expect([...registry.seen].filter(([, password]) => password !== undefined).map(([image]) => image)).toEqual([
+      OWN,
+      'a.org/shop/db:2',
+      'a.org/shop/web:4',
+    ]);
+  });
+
+  it.each(Object.entries(LOGINS))('%s is not sent with another image that is stored already', async (_, fields) => {
+    const { service, registry, runs, running, store, stored } = await withLogin(fields);
+    await store(({ spec, specVersion, meta }) => ({
+      spec: withImage(spec, 'b.org/web:2'),
+      specVersion: meta?.version,
+      previousSpec: spec,
+      previousSpecVersion: specVersion,
+    }));
+    await runs('web:2');
+    expect(registry.seen.get('b.org/web:2')).toBeUndefined();
+
+    const [first] = running('web:2');
+    await service('update web --replicas 2');
+    await runs('web:2', 2);
+    expect(containerOfSpec(stored().spec?.task)?.pullOptions).toBeUndefined();
+    expect(running('web:2').map(({ id }) => id)).toContain(first?.id);
+    await service('rollback web');
+    expect(containerOfSpec(stored().spec?.task)?.pullOptions).toBeUndefined();
   });
 });
 

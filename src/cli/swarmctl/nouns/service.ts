@@ -9,6 +9,7 @@ import {
   ServiceSchema,
   ServiceSpecSchema,
   UpdateServiceRequest_Rollback,
+  withOwnLogin,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
@@ -286,7 +287,8 @@ async function send(
     ...verdict,
     risks: [...effects, ...verdict.risks, ...switches],
   });
-  const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
+  // A stock leader would keep the login of another registry.
+  const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec: withOwnLogin(spec, service) };
   return (await session.control.updateService(request, session.call)).service;
 }
 

@@ -6,7 +6,7 @@ import { aborted, Code, errorText, NEVER, SILENT_LOGGER, sleep, SwarmError } fro
 import type { DockerClient, EngineRequest } from '../../../platform/docker-client/index.js';
 import { SimClock } from '../../../sim/clock.js';
 import { Engine } from '../engine/engine.js';
-import { pullImage } from './image-puller.js';
+import { pullImage, registryDigest } from './image-puller.js';
 
 /** What the engine reports of a pull, one message in every ten seconds. Undefined is silence, and 'done' the end. */
 type Script = (step: number) => object | 'done' | undefined;
@@ -18,16 +18,20 @@ class World {
   readonly clock = new SimClock();
   readonly engine: Engine;
   readonly signals: AbortSignal[] = [];
+  readonly logins: string[] = [];
   hasLocalCopy = false;
 
   constructor(scripts: Readonly<Record<string, Script>>) {
     const client = {
-      json: async () => {
+      json: async ({ headers }: EngineRequest) => {
+        this.logins.push(...Object.values(headers ?? {}));
         if (!this.hasLocalCopy) throw new SwarmError(Code.NOT_FOUND, 'No such image');
         return { Id: 'sha256:1' };
       },
-      stream: ({ query }: EngineRequest, signal: AbortSignal) =>
-        this.#report(scripts[String(query?.['tag'])] as Script, signal),
+      stream: ({ query, headers }: EngineRequest, signal: AbortSignal) => {
+        this.logins.push(...Object.values(headers ?? {}));
+        return this.#report(scripts[String(query?.['tag'])] as Script, signal);
+      },
     };
     this.engine = new Engine(client as unknown as DockerClient, '/run', false, this.clock, SILENT_LOGGER);
   }
@@ -67,6 +71,19 @@ describe('a pull', () => {
     world.hasLocalCopy = hasLocalCopy;
     expect(await world.after(1_000, world.pull('1'))).toMatch(outcome);
     await Promise.all(world.signals.map(aborted));
+  });
+
+  it.each([
+    ['https://index.docker.io/v1/', true],
+    ['registry-1.docker.io', true],
+    ['', true],
+    ['a.org', false],
+  ])('from Docker Hub with a login for "%s" sends it: %s', async (serveraddress, isSent) => {
+    const world = new World({ 1: () => 'done' });
+    const auth = btoa(JSON.stringify({ username: 'ci', password: 'sesame', serveraddress }));
+    await world.after(1, world.pull('1', auth));
+    await registryDigest(world.engine, 'web:1', auth, NEVER).catch(errorText);
+    expect(world.logins).toEqual(isSent ? [auth, auth] : []);
   });
 
   it('waits for its turn while another one advances', async () => {

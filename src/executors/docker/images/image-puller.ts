@@ -1,4 +1,4 @@
-import { isSwarmImage, parseImageReference, pullFailure } from '../../../api/index.js';
+import { isLoginFor, isSwarmImage, parseImageReference, pullFailure } from '../../../api/index.js';
 import type { ContainerSpec } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { imageName, isImageId } from '../containers/container-config.js';
@@ -26,7 +26,7 @@ export async function pullImage(
     method: 'POST',
     path: '/images/create',
     query: { fromImage: `${domain}/${path}`, tag: digest ?? tag ?? 'latest' },
-    ...(auth === '' ? {} : { headers: { 'X-Registry-Auth': auth } }),
+    headers: loginHeader(auth, image),
   } as const;
   const watched: WatchedPull = {
     run: (onMessage, inner) => engine.progress(request, inner, onMessage),
@@ -44,11 +44,16 @@ export async function registryDigest(
   auth: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const headers = auth === '' ? {} : { 'X-Registry-Auth': auth };
+  const headers = loginHeader(auth, image);
   const request = { method: 'GET', path: `/distribution/${image}/json`, headers } as const;
   try {
     return (await engine.call<{ readonly Descriptor: { readonly digest: string } }>(request, signal)).Descriptor.digest;
   } catch (error) {
     throw refusal(pullFailure(error, auth));
   }
+}
+
+/** The engine would send the login to whatever registry the image names. */
+function loginHeader(auth: string, image: string): Record<string, string> {
+  return auth !== '' && isLoginFor(auth, image) ? { 'X-Registry-Auth': auth } : {};
 }

@@ -166,7 +166,7 @@ it('names all that is declared as external and missing, with the commands that c
   ]);
 });
 
-it("gives a service this machine's login on request, which it keeps afterwards", async () => {
+it("gives a service this machine's login on request, which it keeps while its registry stays", async () => {
   const docker = await world.openDocker();
   world.openDocker = async () => ({ ...docker, exists: (path) => path === '/d/config.json' });
   world.environment['DOCKER_CONFIG'] = '/d';
@@ -175,6 +175,9 @@ it("gives a service this machine's login on request, which it keeps afterwards",
     expect(await world.run(`stack deploy shop --yes --detach ${flag}`)).toMatchObject({ code: 0 });
     expect(atob(containerOfSpec(world.service().spec?.task)?.pullOptions?.registryAuth ?? '')).toContain('"ann"');
   }
+  answers['config'] = config({ web: { image: 'other.example/web' } });
+  expect(await world.run('stack deploy shop --yes --detach --take-over')).toMatchObject({ code: 0 });
+  expect(containerOfSpec(world.service().spec?.task)?.pullOptions).toBeUndefined();
 });
 
 it('sends nothing if the user says no', async () => {

@@ -1,11 +1,11 @@
 import {
-  containerOfSpec,
   ContainerSpec_PullOptionsSchema,
   create,
   imageOfSpec,
   nameOf,
   stackOf,
   warningNotice,
+  withKeptLogin,
   withoutMesh,
   withPullOptions,
   type Annotations,
@@ -31,7 +31,8 @@ export interface ItemSource {
   /** Resolves the name of an image to its digest. */
   readonly find: FindImage;
   /**
-   * Returns the `X-Registry-Auth` header for an image. If undefined, the services keep their deployed registry logins.
+   * Returns the `X-Registry-Auth` header for an image. If undefined, each service keeps its login while its image
+   * stays in the same registry.
    */
   readonly loginFor: ((image: string) => Promise<string>) | undefined;
 }
@@ -54,7 +55,7 @@ export async function projectItems(
   const given = stackItems(file, { stack, contents, configIds }, remarks);
   await refuseObstacles(deps, stack, remarks);
   const deployed = deployTarget.services.filter(({ spec }) => stackOf(spec) === stack);
-  const logins = new Map(deployed.map((one) => [nameOf(one), containerOfSpec(one.spec?.task)?.pullOptions]));
+  const byName = new Map(deployed.map((one) => [nameOf(one), one]));
   const items: StackItem[] = [];
   const warnings: string[] = [];
   for (const item of given) {
@@ -63,11 +64,12 @@ export async function projectItems(
       continue;
     }
     const spec = item.object.value;
-    const login =
-      loginFor === undefined
-        ? logins.get(spec.annotations?.name ?? '')
-        : create(ContainerSpec_PullOptionsSchema, { registryAuth: await loginFor(imageOfSpec(spec.task)) });
-    items.push({ ...item, object: { case: 'service', value: withPullOptions(spec, login) } });
+    const registryAuth = await loginFor?.(imageOfSpec(spec.task));
+    const value =
+      registryAuth === undefined
+        ? withKeptLogin(spec, byName.get(nameOf({ spec })))
+        : withPullOptions(spec, create(ContainerSpec_PullOptionsSchema, { registryAuth }));
+    items.push({ ...item, object: { case: 'service', value } });
     const warning = withoutMesh(spec, deployTarget.nodes, 'mode: host');
     if (warning !== undefined) warnings.push(warning);
   }

@@ -1,7 +1,10 @@
 import {
   ContainerSpec_PullOptionsSchema,
   create,
+  isLoginFor,
   isRunnable,
+  loginOf,
+  withTaskPullOptions,
   TaskState,
   taskState,
   type ContainerSpec,
@@ -10,7 +13,8 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { cached, containBug, type Supervisor } from '../../../base/index.js';
-import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { scratchIn, withScratch } from '../../backups/model/pipe.js';
 import { registryAuthOf, type RegistryCredentials } from './registry-auth.js';
@@ -26,7 +30,8 @@ export interface CredentialSource {
 const imagePrefixes = cached(({ image }: ContainerSpec) => prefixesOf(image));
 
 /**
- * Adds the swarm's registry logins to the tasks of one node.
+ * Adds the swarm's registry logins to the tasks of one node, and withholds a task's own login if that is for another
+ * registry. A stock leader stores such tasks, and a stock node sends any login that it has.
  *
  * Agents interrupt their work on a task whenever it changes, and a stock agent then stops waiting for its health. So a
  * started task must never differ from the stored one, whatever the token or the leader. The copy with the login
@@ -72,8 +77,8 @@ export class PullLogins {
   #withLogins(tx: ReadTransaction, task: Task): TaskSpec | Promise<void> | undefined {
     if (!mayPull(task)) return undefined;
     try {
-      const own = this.#withLogin(tx, task.spec, task.nodeId);
-      const scratch = this.#withLogin(tx, scratchIn(task.spec), task.nodeId);
+      const own = this.#withLogin(tx, task.spec, task);
+      const scratch = this.#withLogin(tx, scratchIn(task.spec), task);
       if (own instanceof Promise || scratch === undefined) return own;
       return scratch instanceof Promise ? scratch : withScratch(own ?? task.spec, scratch);
     } catch (error) {
@@ -83,23 +88,25 @@ export class PullLogins {
     }
   }
 
-  #withLogin(tx: ReadTransaction, spec: TaskSpec | undefined, nodeId: string): TaskSpec | Promise<void> | undefined {
+  #withLogin(tx: ReadTransaction, spec: TaskSpec | undefined, task: Task): TaskSpec | Promise<void> | undefined {
     if (spec?.runtime.case !== 'container') return undefined;
     const container = spec.runtime.value;
     const login = loginAt(tx, imagePrefixes(container));
-    if (login === undefined || runsProcesses(tx.get('node', nodeId))) return undefined;
-    const credentials = this.source.credentialsOf(login);
-    if (credentials === undefined || credentials instanceof Promise) return credentials;
-    const pullOptions = create(ContainerSpec_PullOptionsSchema, {
-      registryAuth: registryAuthOf(credentials, container.image),
-    });
-    return { ...spec, runtime: { ...spec.runtime, value: { ...container, pullOptions } } };
+    const isLent = login !== undefined && !runsProcesses(tx.get('node', task.nodeId));
+    const credentials = isLent ? this.source.credentialsOf(login) : undefined;
+    if (credentials instanceof Promise) return credentials;
+    if (credentials !== undefined) {
+      const registryAuth = registryAuthOf(credentials, container.image);
+      return withTaskPullOptions(spec, create(ContainerSpec_PullOptionsSchema, { registryAuth }));
+    }
+    const isOwn = isLoginFor(loginOf(spec), container.image, tx.get('service', task.serviceId));
+    return isOwn ? undefined : withTaskPullOptions(spec, undefined);
   }
 }
 
-/** Whether the node is known to run tasks as processes. Stock and older nodes do not report it. */
+/** Whether the node is known to run tasks as processes. Stock nodes do not report it. */
 function runsProcesses(node: Node | undefined): boolean {
-  return node !== undefined && hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
+  return node !== undefined && runsSwarmd(node) && !hasAbility(node, CONTAINERS_ABILITY);
 }
 
 function mayPull(task: Task): boolean {

@@ -1,4 +1,4 @@
-import { parseImageReference } from '../../../api/index.js';
+import { loginFields, namedImage, parseImageReference, SECRET_LOGIN_FIELDS } from '../../../api/index.js';
 import { registryServer } from './registry-prefix.js';
 
 /** With this user name, the password is an identity token. Source: Docker's credential helpers. */
@@ -27,7 +27,19 @@ export function registryAuthOf({ username, password }: RegistryCredentials, imag
   // The containerd image store uses credentials only if their server is spelled as in the image.
   const serveraddress = registryServer(parseImageReference(image).domain);
   const fields = username === TOKEN_USERNAME ? { identitytoken: password } : { username, password };
+  return encodedLogin({ ...fields, serveraddress });
+}
+
+/** A login that names no registry gets that of the image which it is given with, so that it stays there. */
+export function withServerAddress(registryAuth: string, image: string): string {
+  const fields = loginFields(registryAuth);
+  const domain = namedImage(image)?.domain;
+  if (fields === undefined || domain === undefined || fields.get('serveraddress')) return registryAuth;
+  if (!SECRET_LOGIN_FIELDS.some((name) => fields.get(name))) return registryAuth;
+  return encodedLogin({ ...Object.fromEntries(fields), serveraddress: registryServer(domain) });
+}
+
+function encodedLogin(fields: object): string {
   // Engines want the URL alphabet with padding, which Node's base64url leaves out.
-  const encoded = Buffer.from(JSON.stringify({ ...fields, serveraddress })).toString('base64');
-  return encoded.replaceAll('+', '-').replaceAll('/', '_');
+  return Buffer.from(JSON.stringify(fields)).toString('base64').replaceAll('+', '-').replaceAll('/', '_');
 }

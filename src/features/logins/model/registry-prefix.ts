@@ -1,8 +1,7 @@
-import { parseImageReference, type ImageReference } from '../../../api/index.js';
+import { namedImage, registryOfServer } from '../../../api/index.js';
 import { invalid } from '../../../base/index.js';
 
 const HUB = 'docker.io';
-const HUB_ALIASES = ['index.docker.io', 'registry-1.docker.io', 'registry.hub.docker.com', 'hub.docker.com'];
 
 /** Docker Hub, as engines and credential helpers name it. */
 const HUB_SERVER = 'https://index.docker.io/v1/';
@@ -22,7 +21,7 @@ export function registryPrefix(text: string): string {
     .split('/');
   const path = rest.filter((segment) => segment !== '');
   const isApiRoot = /^v[12]$/.test(path.join('/')) && (text.includes('://') || rest.length > 1);
-  const prefix = [standardHost(host), ...(isApiRoot ? [] : path)].join('/');
+  const prefix = [registryOfServer(host), ...(isApiRoot ? [] : path)].join('/');
   if (prefix.length <= PREFIX_LENGTH_MAX && prefixesOf(`${prefix}/a/b`).includes(prefix)) return prefix;
   throw invalid(
     'prefix: must be a registry, optionally with a path, and without user, tag or wildcard, ' +
@@ -32,9 +31,9 @@ export function registryPrefix(text: string): string {
 
 /** The prefixes that cover an image, the longest first. None for an id, or for what is no name of an image. */
 export function prefixesOf(image: string): readonly string[] {
-  const reference = referenceOf(image);
+  const reference = namedImage(image);
   if (reference === undefined) return [];
-  const segments = [standardHost(reference.domain.toLowerCase()), ...reference.path.split('/')];
+  const segments = [registryOfServer(reference.domain), ...reference.path.split('/')];
   return segments.map((_, at) => segments.slice(0, segments.length - at).join('/'));
 }
 
@@ -42,18 +41,4 @@ export function prefixesOf(image: string): readonly string[] {
 export function registryServer(prefix: string): string {
   const [host = ''] = prefix.split('/');
   return host === HUB ? HUB_SERVER : host;
-}
-
-function standardHost(host: string): string {
-  // Without its port, a name without a dot would be an account of Docker Hub.
-  const plain = /[.\]]|^localhost:/.test(host) ? host.replace(/:443$/, '') : host;
-  return HUB_ALIASES.includes(plain) ? HUB : plain;
-}
-
-function referenceOf(image: string): ImageReference | undefined {
-  try {
-    return image.startsWith('sha256:') ? undefined : parseImageReference(image);
-  } catch {
-    return undefined;
-  }
 }

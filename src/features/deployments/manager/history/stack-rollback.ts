@@ -1,5 +1,4 @@
 import {
-  containerOfSpec,
   create,
   isJob,
   nameOf,
@@ -7,8 +6,7 @@ import {
   ServiceSchema,
   VersionSchema,
   withLabels,
-  withPullOptions,
-  type ContainerSpec_PullOptions,
+  withKeptLogin,
   type Deployment,
   type Service,
   type ServiceSpec,
@@ -220,7 +218,8 @@ function draftUpdate(
   if (earlier.spec?.mode.case !== now.spec?.mode.case) {
     throw cannotGoBack(stack, target, `service ${nameOf(now)} has a different mode now: remove it first`);
   }
-  const withCredentials = withPullOptions(restoredSpec(tx, earlier, now, wanted), credentialsOf(now));
+  // Revisions store no registry login.
+  const withCredentials = withKeptLogin(restoredSpec(tx, earlier, now, wanted), now);
   const prepared = deps.prepare(withProxyNetwork(tx, withCredentials), now);
   const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
   // If this service's own update asked for the rollback, the transaction has written the service once already. Start
@@ -299,9 +298,4 @@ export function cannotGoBack(stack: string, { number }: StackRevision, why: stri
 function withStoredRequests(spec: ServiceSpec, now: Service): ServiceSpec {
   const labels = now.spec?.annotations?.labels ?? {};
   return withLabels(spec, Object.fromEntries(REQUEST_LABELS.map((label) => [label, labels[label]])));
-}
-
-/** The service's current registry credentials. The restored spec gets these, because revisions store none. */
-function credentialsOf({ spec }: Service): ContainerSpec_PullOptions | undefined {
-  return containerOfSpec(spec?.task)?.pullOptions;
 }
