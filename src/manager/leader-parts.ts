@@ -2,6 +2,7 @@ import type { ExternalCA, NodeSpec_Availability, RootCA } from '../api/index.js'
 import {
   Code,
   contained,
+  featureLog,
   runTogether,
   SwarmError,
   type Clock,
@@ -15,6 +16,7 @@ import type { RaftGroup } from '../consensus/group/index.js';
 import { firstNodeOf } from '../features/data/model/index.js';
 import { withPortWait } from '../features/proxy/model/port-wait.js';
 import { startGate } from '../features/start-order/manager/start-order.js';
+import { migrate } from '../migrations/index.js';
 import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork } from './cluster-objects.js';
@@ -51,15 +53,20 @@ export interface LeaderDeps {
   readonly csiPlugins: CsiPlugins | undefined;
   /** Components behind services that every manager offers; only the leader runs them. */
   readonly services: readonly Component[];
+  /** Called once the stored objects have today's form. */
+  readonly onMigrated: () => void;
   /** Called once the cluster object exists. */
   readonly onStarted: () => void;
 }
 
 /** Runs everything that only the leader does, until the signal aborts or a component fails. */
 export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<void> {
+  const { store, clock, random, log, group, supervisor } = deps;
+  await migrate({ store, random, log: featureLog(supervisor, 'migrations', log) });
+  signal.throwIfAborted();
+  deps.onMigrated();
   await ensureCluster(deps);
   deps.onStarted();
-  const { store, clock, random, log, group, supervisor } = deps;
   const base = { store, clock, random, log };
   const portWaitRule: PortWaitRule = (tx, task) => contained(supervisor, 'proxy', () => withPortWait(tx, task)) ?? task;
   const firstNodeRule: FirstNodeRule = (tx, service) => contained(supervisor, 'data', () => firstNodeOf(tx, service));

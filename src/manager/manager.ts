@@ -253,7 +253,7 @@ export class Manager implements Component {
       health.set('Raft', 'serving');
       await raft.open(signal);
       await this.#runOpened(
-        { raft, dataKey, store, health, duplicates, metrics, services, findings, listeners },
+        { raft, dataKey, store, health, duplicates, metrics, services, findings, listeners, leader },
         signal,
       );
     } finally {
@@ -314,6 +314,7 @@ export class Manager implements Component {
           csiPlugins,
           supervisor: this.#deps.supervisor,
           services: services.components,
+          onMigrated: () => parts.leader.beginServing(),
           onStarted: () => readiness.leads(),
         },
         inner,
@@ -430,4 +431,5 @@ interface Parts {
   readonly services: ManagerServices;
   readonly findings: FindingsWatch;
   readonly listeners: Listeners;
+  readonly leader: LeaderConnection;
 }

@@ -22,9 +22,9 @@ export const WHOLE_PROCESS = 'swarmd';
 // biome-ignore format: a list of words
 export type FeatureName =
   | 'adoption' | 'alerts' | 'automation' | 'backups' | 'certificates' | 'data' | 'deployments' | 'disks' | 'explain'
-  | 'findings' | 'folders' | 'history' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'paths' | 'placement'
-  | 'previews' | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order' | 'stops' | 'tunnels'
-  | 'usage' | 'users' | 'variables';
+  | 'findings' | 'folders' | 'history' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'migrations' | 'paths'
+  | 'placement' | 'previews' | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order'
+  | 'stops' | 'tunnels' | 'usage' | 'users' | 'variables';
 
 type Part = (signal: AbortSignal) => Promise<void>;
 

@@ -83,12 +83,7 @@ export function snapshotJson({ snapshot }: MemberState): unknown {
 }
 
 /** The objects as of the last entry that this member knew to be committed. */
-export function objectsJson(
-  { snapshot, entries, hardState }: MemberState,
-  kind: TableName,
-  { id, name }: Selection,
-  clock: Clock,
-): readonly unknown[] {
+export function committedStore({ snapshot, entries, hardState }: MemberState, clock: Clock): MemoryStore {
   const store = new MemoryStore({}, { clock });
   if (snapshot !== undefined) store.restore(snapshot.store, snapshot.metadata.index);
   const decoder = new StoreDecoder();
@@ -97,8 +92,17 @@ export function objectsJson(
     if (!isNew || entry.Index > hardState.commit || isConfChangeEntry(entry) || entry.Data.length === 0) continue;
     store.applyActions(decoder.request(entry.Data).action, entry.Index);
   }
+  return store;
+}
+
+export function objectsJson(
+  state: MemberState,
+  kind: TableName,
+  { id, name }: Selection,
+  clock: Clock,
+): readonly unknown[] {
   const selected = name === undefined ? by.all() : by.name(name);
-  return store
+  return committedStore(state, clock)
     .view((tx) => tx.find(kind, selected))
     .filter((object) => id === undefined || object.id === id)
     .map((object) => messageJson(SCHEMAS[kind], object));

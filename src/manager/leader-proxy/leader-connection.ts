@@ -48,6 +48,10 @@ export class LeaderConnection {
   readonly #closed = new LinkedController();
   /** Aborts what this manager serves as leader. Each period of leadership has its own. */
   #leadership: LinkedController;
+  /** False from an election until {@link beginServing}. */
+  #isServing = false;
+  /** Wakes the calls that wait in {@link find}. */
+  readonly #waiting = new Set<() => void>();
   #current: OpenChannel | undefined;
   /** Connections to former leaders, kept until their calls have had time to finish. */
   readonly #former = new Map<OpenChannel, Timer>();
@@ -63,8 +67,14 @@ export class LeaderConnection {
     return this.#leadership.signal;
   }
 
+  /** Lets this manager handle calls until it stops leading. Before that, they would read objects in earlier forms. */
+  beginServing(): void {
+    this.#isServing = this.#deps.group.isLeading;
+    for (const wake of this.#waiting) wake();
+  }
+
   /**
-   * Finds the leader. Waits when there is none at the moment.
+   * Finds the leader. Waits when there is none at the moment, or when this manager leads and does not serve yet.
    * @throws SwarmError Unknown with SwarmKit's text once the quorum is lost; Unavailable when no leader appears.
    */
   async find(signal: AbortSignal): Promise<Leader> {
@@ -73,7 +83,7 @@ export class LeaderConnection {
     for (;;) {
       signal.throwIfAborted();
       this.#closed.signal.throwIfAborted();
-      if (group.isLeading) return SELF;
+      if (this.isSelf) return SELF;
       const status = group.status();
       const leader = status.isLeaderSilent ? undefined : this.#leaderOf(status);
       if (leader !== undefined) return leader;
@@ -86,7 +96,12 @@ export class LeaderConnection {
 
   /** Whether {@link find} would find this manager at once. */
   get isSelf(): boolean {
-    return this.#deps.group.isLeading && !this.#closed.signal.aborted;
+    return this.#isServing && this.#deps.group.isLeading && !this.#closed.signal.aborted;
+  }
+
+  /** Whether this manager leads, and does not serve yet. */
+  get isMigrating(): boolean {
+    return !this.#isServing && this.#deps.group.isLeading;
   }
 
   /** Ends the streams that this manager serves as leader, as a loss of leadership does. */
@@ -110,7 +125,6 @@ export class LeaderConnection {
   }
 
   #leaderOf(status: GroupStatus): Leader | undefined {
-    if (status.isLeading) return SELF;
     const addr = leaderAddr(status);
     if (addr === undefined) return undefined;
     if (this.#current?.addr !== addr) {
@@ -128,6 +142,7 @@ export class LeaderConnection {
       this.endStreams(lostLeadership());
     }
     this.#wasLeading = status.isLeading;
+    this.#isServing &&= status.isLeading;
     // While there is no leader, keep the connection to the last one, which may be elected again.
     const addr = leaderAddr(status);
     if (this.#current !== undefined && (status.isLeading || (addr !== undefined && addr !== this.#current.addr))) {
@@ -153,7 +168,9 @@ export class LeaderConnection {
     const timer = this.#deps.clock.setTimer(POLL_PERIOD_MS, wake);
     this.#closed.signal.addEventListener('abort', wake, { once: true });
     using _subscription = this.#deps.group.subscribe(wake);
+    this.#waiting.add(wake);
     await aborted(waiting.signal);
+    this.#waiting.delete(wake);
     timer.cancel();
     this.#closed.signal.removeEventListener('abort', wake);
   }

@@ -20,6 +20,25 @@ beforeEach(async () => {
 const heartbeat = (channel = world.two.dialWorker(), options = {}): Promise<unknown> =>
   world.settled(createClient(Dispatcher, channel).heartbeat({}, { signal: NEVER, ...options }));
 
+describe('a leader that is elected again', () => {
+  it.each([
+    ['a worker', () => createClient(Dispatcher, world.one.dialWorker()).heartbeat({}, { signal: NEVER })],
+    ['its socket', () => createClient(Control, world.one.dialSocket()).getNode({}, { signal: NEVER })],
+    ["a follower's socket", () => createClient(Control, world.two.dialSocket()).getNode({}, { signal: NEVER })],
+  ])('handles a call from %s only after it has migrated', async (_from, call) => {
+    world.elect(3n);
+    world.one.hasMigrated = false;
+    world.elect(1n);
+    const answer: Promise<unknown> = call();
+    await world.clock.advance(3_500);
+    expect(world.one.seen).toEqual([]);
+    world.one.leader.beginServing();
+    await world.clock.advance(100);
+    expect(world.one.seen).toHaveLength(1);
+    await answer;
+  });
+});
+
 describe('a remote call', () => {
   it('is handled here by the leader', async () => {
     await heartbeat(world.one.dialWorker());

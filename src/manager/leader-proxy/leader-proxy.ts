@@ -8,7 +8,7 @@ import type {
   Message,
 } from '@bufbuild/protobuf';
 
-import { Health, HealthCheckResponse_ServingStatus, Tunnels } from '../../api/index.js';
+import { Control, Health, HealthCheckResponse_ServingStatus, Tunnels } from '../../api/index.js';
 import {
   Code,
   isSwarmError,
@@ -65,7 +65,19 @@ export function servicesFor(
   const isIn = (list: readonly DescService[], { service }: BoundService): boolean => list.includes(service);
   return services
     .filter((bound) => !isIn(ABSENT_SERVICES[origin], bound))
-    .map((bound) => (isIn(LEADER_SERVICES[origin], bound) ? leaderProxy(bound, deps, origin) : bound));
+    .map((bound) => {
+      if (isIn(LEADER_SERVICES[origin], bound)) return leaderProxy(bound, deps, origin);
+      return bound.service === Control ? afterMigration(bound, deps) : bound;
+    });
+}
+
+/** Makes the calls of a service that is never forwarded wait while this manager is elected and does not serve yet. */
+function afterMigration(bound: BoundService, { leader }: LeaderProxyDeps): BoundService {
+  return mapHandlers(bound, (handle, method) => {
+    if (method.methodKind !== 'unary') return handle;
+    return (request, context) =>
+      leader.isMigrating ? leader.find(context.signal).then(() => handle(request, context)) : handle(request, context);
+  });
 }
 
 /**

@@ -33,6 +33,7 @@ export class FakeGroup implements Pick<RaftGroup, 'isLeading' | 'status' | 'subs
   #status: GroupStatus;
   /** Number of read barriers that were requested. */
   barriers = 0;
+  afterChange: () => void = () => undefined;
   barrier: (signal: AbortSignal) => Promise<void> = () => Promise.resolve();
 
   constructor(memberId: bigint) {
@@ -59,6 +60,7 @@ export class FakeGroup implements Pick<RaftGroup, 'isLeading' | 'status' | 'subs
   set(change: Partial<GroupStatus>): void {
     this.#status = { ...this.#status, ...change };
     for (const listener of this.#listeners) listener();
+    this.afterChange();
   }
   /** Follows this leader, which may be the member itself. */
   follow(leaderId: bigint): void {
@@ -89,6 +91,8 @@ export class TestManager {
   readonly ends: unknown[] = [];
   /** Runs before a heartbeat or a removal of a node is answered. */
   before: (context: CallContext) => Promise<void> = () => Promise.resolve();
+  /** Whether it serves as soon as it is elected. */
+  hasMigrated = true;
   readonly services: readonly BoundService[];
   server: RpcServer | undefined;
   readonly #world: ProxyWorld;
@@ -107,6 +111,9 @@ export class TestManager {
       clock: world.clock,
       log: SILENT_LOGGER,
     });
+    this.group.afterChange = () => {
+      if (this.hasMigrated) this.leader.beginServing();
+    };
     this.services = this.#services();
   }
 

@@ -288,24 +288,16 @@ describe('basic auth', () => {
     expect((await create('shop_web', 'shop.test:8080', AUTH)).err).toContain('without a password: upgrade or demote');
   });
 
-  it('stays in force after the leader is downgraded', async () => {
-    const { cluster, run, create, file, install, routes } = await withSecret();
+  it('stays in force while this release and the previous one lead in turn', async () => {
+    const { cluster, create, file, install, routes } = await withSecret();
     const { manager } = cluster;
-    const current = manager.program;
     await create('shop_web', 'shop.test:8080', AUTH);
-    await install(manager, earlierProgram('0.11.0'));
-    expect(
-      Object.values(file()?.routers ?? {})
-        .find(({ entryPoints }) => entryPoints.includes('https'))
-        ?.middlewares?.join(),
-    ).toMatch(/^auth-/);
-    expect(await routes()).toEqual([]);
-    await install(manager, current);
-    expect((await routes()).join()).toContain('shop_web with basic auth');
-    await run(`service update shop_web --add-label ${HOST}.auth=`);
-    await install(manager, earlierProgram('0.11.0'));
-    expect(await routes()).toHaveLength(1);
-    expect((await create('shop_api', 'api.test', AUTH)).err).toContain('would serve the site without a password');
+    for (const program of [earlierProgram('0.15.0'), manager.program, earlierProgram('0.15.0')]) {
+      await install(manager, program);
+      const router = Object.values(file()?.routers ?? {}).find(({ entryPoints }) => entryPoints.includes('https'));
+      expect(router?.middlewares?.join()).toMatch(/^auth-/);
+      expect((await routes()).join()).toContain('shop_web with basic auth');
+    }
   });
 });
 

@@ -2,13 +2,10 @@ import assert from 'node:assert';
 import { createPrivateKey } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 
-import { NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
-import { parseUnlockKey } from '../../../src/ca/index.js';
-import { readStoppedManager } from '../../../src/node/stopped-manager.js';
-import { AesGcm, CryptoRandom, isFileLocked, NodeDisk, SystemClock, WEB_CRYPTO } from '../../../src/platform/index.js';
 import { isConfChangeEntry } from '../../../src/raft/index.js';
 import { StoreDecoder } from '../../../src/store/index.js';
 import type { Lab } from '../lab/lab.js';
+import { readManager } from './recorded-store.js';
 
 /** How long the certificates of a recording last. */
 export const CERTIFICATE_DAYS = 15 * 365;
@@ -19,19 +16,7 @@ export const CERTIFICATE_DAYS = 15 * 365;
  */
 export async function extendCertificate(lab: Lab, stateDir: string, unlockKey?: string): Promise<void> {
   const directory = `${stateDir}/swarm`;
-  const { snapshot, entries } = await readStoppedManager(
-    { directory, scratch: lab.makeDirectory(), ...(unlockKey && { unlockKey: parseUnlockKey(unlockKey) }) },
-    {
-      disk: new NodeDisk(),
-      clock: new SystemClock(),
-      random: new CryptoRandom(),
-      log: SILENT_LOGGER,
-      crypto: WEB_CRYPTO,
-      aead: new AesGcm(),
-      isLocked: isFileLocked,
-    },
-    NEVER,
-  );
+  const { snapshot, entries } = await readManager(directory, lab.makeDirectory(), unlockKey);
   const decoder = new StoreDecoder();
   const logged = entries
     .flatMap((entry) => (isConfChangeEntry(entry) ? [] : decoder.request(entry.Data).action))

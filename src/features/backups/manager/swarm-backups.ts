@@ -49,7 +49,7 @@ import {
   onlyKeys,
   putSwarmRepository,
   RECOVERY_FILE_BYTES_MAX,
-  RESTIC_DEFAULTS,
+  RESTIC_IMAGE,
   SESSION_NAME,
   settingsOf,
   SWARM_KEYS_PREFIX,
@@ -224,7 +224,7 @@ function wantedSettings(
   const schedule = request.schedule || old?.schedule || SCHEDULE_DEFAULT;
   const problem = scheduleProblem(schedule);
   if (problem !== undefined) throw invalid(`schedule: ${problem}: write a schedule such as '${SCHEDULE_DEFAULT}'`);
-  const { image, defaultImage } = imageSetting(old, RESTIC_DEFAULTS, request.image || undefined);
+  const { image, defaultImage } = imageSetting(old, RESTIC_IMAGE, request.image || undefined);
   parseImageReference(image);
   const secretName = keys === '' ? (old?.secretName ?? '') : SWARM_KEYS_PREFIX + suffix;
   return create(SwarmRepositorySchema, { secretId: old?.secretId ?? '', secretName, image, defaultImage, schedule });

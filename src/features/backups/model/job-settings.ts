@@ -3,19 +3,12 @@ import { unescape } from 'node:querystring';
 
 import { containerOfSpec, type ContainerSpec, type Service, type ServiceSpec } from '../../../api/index.js';
 import { readDurationMs } from '../../../base/index.js';
-import type { ImageDefaults } from '../../../specs/default-image.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { CRON_DEADLINE_LABEL } from '../../jobs/model/labels.js';
 import { BACKUP_OF_LABEL } from './labels.js';
 import type { Series } from './series.js';
 
 export const RESTIC_IMAGE = 'restic/restic:0.18.1';
-/**
- * The default image for the swarm's repository, of this release (`current`) and of releases up to 0.12.0 (`unmarked`).
- * Those did not record whether an image was the default or the user's choice, so their default is recognised by its
- * name.
- */
-export const RESTIC_DEFAULTS: ImageDefaults = { current: RESTIC_IMAGE, unmarked: 'restic/restic:0.18.1' };
 
 /** The file name under which a task mounts the secret with the repository's address and keys. */
 export const SECRET_FILE = 'restic.env';

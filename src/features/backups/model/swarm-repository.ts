@@ -17,7 +17,7 @@ import { ONE_OFF_OF_LABEL } from '../../../specs/labels.js';
 import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { LEGO_SCRIPT_PREFIX } from '../../proxy/model/certificates.js';
 import { backedUpBy, ownSeries } from './backup-job.js';
-import { RESTIC_DEFAULTS, SECRET_FILE } from './job-settings.js';
+import { RESTIC_IMAGE, SECRET_FILE } from './job-settings.js';
 
 export const SWARM_REPOSITORY_KIND = { name: 'com.swarmkit.backup.repository', description: "The swarm's repository" };
 
@@ -51,7 +51,7 @@ export function swarmRepository(tx: ReadTransaction): TaskSpec | undefined {
 
 /** A task with restic's image and the secret of the swarm's repository. */
 export function taskWithKeys({ secretId, secretName, ...stored }: SwarmRepository): TaskSpec {
-  const { image } = imageSetting(stored, RESTIC_DEFAULTS);
+  const { image } = imageSetting(stored, RESTIC_IMAGE);
   const target = { case: 'file', value: { name: SECRET_FILE, uid: '0', gid: '0', mode: 0o400 } } as const;
   return create(TaskSpecSchema, {
     runtime: { case: 'container', value: { image, secrets: [{ secretId, secretName, target }] } },

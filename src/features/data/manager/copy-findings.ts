@@ -11,7 +11,7 @@ import { returnCommand, SPARED_MS } from './old-copy-rules.js';
  * restore, and has come back with the newest writes. The finding lasts as long as `data prune` spares the copy.
  */
 export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs: number): readonly Finding[] {
-  if (!record.formerCopies.some(({ departure }) => departure?.cause === CopyCause.RESTORE)) return [];
+  if (!record.formerCopies.some(({ departure }) => departure?.cause === CopyCause.RESTORE && departure.at)) return [];
   return copiesOf(tx, record.volume).flatMap((copy) => {
     const { volume, kind, nodeId, hostname, departure, content } = copy;
     const sinceMs = departedMs(copy) ?? -Infinity;

@@ -7,7 +7,6 @@ import {
   dataRecord,
   dataRecords,
   dataResourceName,
-  formerCopiesOf,
   isAt,
   isVolumeName,
   putDataRecord,
@@ -49,7 +48,7 @@ export function goneCopies(tx: ReadTransaction, { copies, failures }: FoundCopie
   const hasAnswered = (nodeId: string): boolean =>
     tx.get('node', nodeId) !== undefined && !failures.some((failure) => failure.nodeId === nodeId);
   return dataRecords(tx).flatMap((record) =>
-    formerCopiesOf(record)
+    record.formerCopies
       .filter((former) => onlyNodeId === '' || former.nodeId === onlyNodeId)
       .filter((former) => !former.isDeleted && hasAnswered(former.nodeId))
       .filter((former) => byVolume.get(record.volume)?.some((copy) => isAt(copy, former)) !== true)
@@ -98,7 +97,7 @@ export async function deleteOldCopy(
 function namesThatDecide(tx: ReadTransaction, name: string): readonly string[] {
   const volume = baseName({ name });
   const record = name === volume ? dataRecord(tx, volume) : undefined;
-  const heirs = (record === undefined ? [] : formerCopiesOf(record)).filter(
+  const heirs = (record?.formerCopies ?? []).filter(
     ({ departure, isDeleted }) => departure?.cause !== CopyCause.MOVE && !isDeleted,
   );
   return [...new Set([name, volume, ...heirs.map((heir) => heir.name)])];
@@ -107,7 +106,7 @@ function namesThatDecide(tx: ReadTransaction, name: string): readonly string[] {
 /** Otherwise the doctor would go on reporting a copy that somebody has removed at its engine. */
 function forgetGoneCopy(tx: WriteTransaction, place: CopyPlace, deps: DataDeps): void {
   const record = dataRecord(tx, baseName(place));
-  const isRemembered = record && formerCopiesOf(record).some((former) => isAt(former, place) && !former.isDeleted);
+  const isRemembered = record?.formerCopies.some((former) => isAt(former, place) && !former.isDeleted);
   if (isRemembered !== true) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
   noteDeletion(tx, place, deps);
 }

@@ -36,6 +36,7 @@ import {
   withFormerAt,
   withLastUse,
   withOtherFiles,
+  withUndoCopy,
   withUses,
   type KnownCopy,
 } from '../model/index.js';
@@ -293,7 +294,7 @@ function replaced(
     ? { nodeId: homeId, hostname: record.hostname, volume, stampId }
     : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
   const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-  const next = {
+  const next = withUndoCopy({
     ...recordAfterAssigning(withFormerCopies(tx, record, arrival, hasAside, nowMs), nodeId, used),
     restoreId: '',
     isNew: true,
@@ -301,7 +302,7 @@ function replaced(
       hasChangedNode || hasAside
         ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) })
         : undefined,
-  };
+  });
   const checked = sight === undefined ? next : withCheckResult(next, sight);
   const earlier = record.replaced?.server;
   // Files from a backup leave the record's `uses` unchanged. After a dump they are computed from scratch, and after an

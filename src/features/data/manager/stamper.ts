@@ -9,7 +9,6 @@ import {
   dataRecordIn,
   dataRecords,
   departureOn,
-  formerCopiesOf,
   homeName,
   isMoving,
   isStampAhead,
@@ -141,7 +140,7 @@ async function hasStampAhead(remote: RemoteVolume, record: DataRecord): Promise<
 /** The former copies whose nodes are down or removed. */
 function lostCopies(tx: ReadTransaction, record: DataRecord): readonly FormerCopy[] {
   const isLost = (node: Node | undefined): boolean => node === undefined || nodeTrouble(node) === 'down';
-  return formerCopiesOf(record).filter(({ isDeleted, nodeId }) => !isDeleted && isLost(tx.get('node', nodeId)));
+  return record.formerCopies.filter(({ isDeleted, nodeId }) => !isDeleted && isLost(tx.get('node', nodeId)));
 }
 
 /** The former copies on lost nodes that had the same host name as this ready node. */

@@ -14,7 +14,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { contentOfCause } from './copy-losses.js';
 import { checkOf, homeName } from './data-record.js';
 import { dataRecord } from './data-records.js';
-import { formerCopiesOf, isAt, undoPlaceOf } from './former-copies.js';
+import { isAt, undoPlaceOf } from './former-copies.js';
 import { departedMs, findCopies, type FoundCopy } from './found-copies.js';
 import { DATA_MOVE_LABEL, OLD_COPY_LABEL, OLD_COPY_STACK_LABEL } from './labels.js';
 import { hasBeenUsed } from './last-use.js';
@@ -171,7 +171,7 @@ function heirOf(copy: FoundCopy, family: Family): FoundCopy | undefined {
 
 /** Whether the volume may have been restored or assigned after the copy has departed. */
 function hasBreakSince(copy: FoundCopy, { record, all }: Family): boolean {
-  return (record === undefined ? [] : formerCopiesOf(record))
+  return (record?.formerCopies ?? [])
     .filter(({ departure }) => BREAKS.includes(departure?.cause))
     .map((former) => departedMs(all.find((one) => isAt(one, former)) ?? former) ?? Infinity)
     .some((breakMs) => breakMs >= (departedMs(copy) ?? -Infinity));

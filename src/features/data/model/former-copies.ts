@@ -16,7 +16,7 @@ import { OLD_COPY_LABEL } from './labels.js';
 import { asideTimeMs, isAsideName, RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 import type { VolumeInstance } from './seen-volumes.js';
 
-/** Number of former copies that a record remembers. Older ones are known by their stamps and labels. */
+/** Number of former copies that a record remembers besides the one for an undo. Older ones are known by their stamps and labels. */
 const FORMER_MAX = 16;
 
 /** Where the files of a copy are. */
@@ -45,15 +45,23 @@ export function areReplacedFilesDeleted(record: DataRecord | undefined): boolean
   return place !== undefined && record?.formerCopies.some((one) => isAt(one, place) && one.isDeleted) === true;
 }
 
-/** The former copies, newest first. Releases before 0.15.0 remembered only the one that the last restore replaced. */
-export function formerCopiesOf(record: DataRecord): readonly FormerCopy[] {
+/**
+ * Adds the place that an undo returns to, if the former copies lack it. Returns the same record otherwise. Unless the
+ * place's name tells when its files were replaced, the copy is {@link isUndated}.
+ */
+export function withUndoCopy(record: DataRecord): DataRecord {
   const { formerCopies, replaced } = record;
   const place = undoPlaceOf(record);
-  if (replaced === undefined || place === undefined || formerCopies.some((one) => isAt(one, place)))
-    return formerCopies;
+  if (replaced === undefined || place === undefined || formerCopies.some((one) => isAt(one, place))) return record;
   const { hostname, stampId } = replaced;
   const restored = departure(CopyCause.RESTORE, asideTimeMs(place.name));
-  return [...formerCopies, create(FormerCopySchema, { ...place, hostname, stampId, departure: restored })];
+  const former = create(FormerCopySchema, { ...place, hostname, stampId, departure: restored });
+  return { ...record, formerCopies: [...formerCopies, former] };
+}
+
+/** Whether the copy is known only as the place that an undo returns to. Its node may never have marked it. */
+export function isUndated({ departure: why }: FormerCopy): boolean {
+  return why?.cause === CopyCause.RESTORE && why.at === undefined;
 }
 
 /** What the stamp of the copy on this node should say. Undefined if the record does not know why it has departed. */
@@ -94,7 +102,7 @@ export function withCurrentDeparted(
  * forgotten, and the copies that moves have left of it are contained in the current one again.
  */
 export function withOtherFiles(record: DataRecord, place: CopyPlace | undefined): DataRecord {
-  const former = place && formerCopiesOf(record).find((one) => isAt(one, place));
+  const former = place && record.formerCopies.find((one) => isAt(one, place));
   const continuesLine = former !== undefined && !former.isDeleted && former.departure?.cause !== CopyCause.MOVE;
   const undoPlace = undoPlaceOf(record);
   return {
@@ -107,7 +115,7 @@ export function withOtherFiles(record: DataRecord, place: CopyPlace | undefined)
 
 /** Notes that the files of a former copy are at another place, as when they are set aside. */
 export function withFormerAt(record: DataRecord, from: CopyPlace, to: CopyPlace): DataRecord {
-  const formers = formerCopiesOf(record);
+  const formers = record.formerCopies;
   const former = formers.find((one) => isAt(one, from));
   if (former === undefined) return record;
   // A stamp stays with its volume, and does not follow the files.
@@ -123,7 +131,7 @@ export function withFormerAt(record: DataRecord, from: CopyPlace, to: CopyPlace)
 
 /** Notes that the swarm has deleted a copy. Returns the same record if it does not remember that copy. */
 export function withFormerDeleted(record: DataRecord, place: CopyPlace): DataRecord {
-  const formers = formerCopiesOf(record);
+  const formers = record.formerCopies;
   if (!formers.some((one) => isAt(one, place))) return record;
   return { ...record, formerCopies: formers.map((one) => (isAt(one, place) ? { ...one, isDeleted: true } : one)) };
 }
@@ -153,7 +161,7 @@ export function recordAfterRejoining(
 ): DataRecord {
   const isSame = ({ name, stampId }: VolumeInstance): boolean =>
     name === former.name && (isAsideName(name) || (former.stampId !== '' && stampId === former.stampId));
-  const found = instances.find(isSame) ?? asideOfEarlierRelease(record, former, instances);
+  const found = instances.find(isSame) ?? asideOfUndated(record, former, instances);
   if (found === undefined) return record;
   const { nodeId, name } = found;
   if (name === record.volume && nodeId === record.nodeId) return record;
@@ -164,11 +172,11 @@ export function recordAfterRejoining(
 }
 
 /**
- * A restore onto a node that has joined again sets the volume's files aside there. Releases before 0.15.0 recorded them
- * under the node's old id instead.
+ * A restore onto a node that has joined again sets the volume's files aside there. An undated copy still names the
+ * node's old id then.
  */
-function asideOfEarlierRelease(record: DataRecord, former: FormerCopy, instances: readonly VolumeInstance[]) {
-  if (record.formerCopies.some((one) => isAt(one, former)) || former.name !== record.volume) return undefined;
+function asideOfUndated(record: DataRecord, former: FormerCopy, instances: readonly VolumeInstance[]) {
+  if (!isUndated(former) || former.name !== record.volume) return undefined;
   const restored = instances.find(({ name }) => name === record.volume);
   if (restored?.stampId !== record.replaced?.restoreId) return undefined;
   return instances
@@ -179,5 +187,8 @@ function asideOfEarlierRelease(record: DataRecord, former: FormerCopy, instances
 
 function withFormer(record: DataRecord, former: FormerCopy): DataRecord {
   const others = record.formerCopies.filter((one) => !isAt(one, former));
-  return { ...record, formerCopies: [former, ...others].slice(0, FORMER_MAX) };
+  const undoPlace = undoPlaceOf(record);
+  const isKept = (one: FormerCopy, at: number): boolean =>
+    at < FORMER_MAX || (undoPlace !== undefined && isAt(one, undoPlace));
+  return { ...record, formerCopies: [former, ...others].filter(isKept) };
 }

@@ -13,7 +13,7 @@ import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { checkOf, homeName, moveTarget, wasRemoved } from './data-record.js';
 import { byLastUse, nodesUsing, servicesOf, tasksOfVolume } from './data-records.js';
-import { departure, formerCopiesOf, isAt, isStampAhead, undoPlaceOf } from './former-copies.js';
+import { departure, isAt, isStampAhead, isUndated, undoPlaceOf } from './former-copies.js';
 import { COPY_LABEL, OLD_COPY_LABEL } from './labels.js';
 import { asideTimeMs, isAsideName, RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 import { isSetAside, type CopySights, type VolumeInstance } from './seen-volumes.js';
@@ -183,7 +183,7 @@ function copiesOfEarlierTasks(
   const known =
     record === undefined
       ? []
-      : [record.nodeId, ...record.earlierNodeIds, ...formerCopiesOf(record).map(({ nodeId }) => nodeId)];
+      : [record.nodeId, ...record.earlierNodeIds, ...record.formerCopies.map(({ nodeId }) => nodeId)];
   // A record follows a node that joins again to its new id, so it says nothing of the removed one either.
   const isUnknown = (id: string): boolean =>
     record === undefined || (!known.includes(id) && tx.get('node', id) !== undefined);
@@ -200,7 +200,7 @@ function asideCopy(tx: ReadTransaction, instance: VolumeInstance, record: DataRe
   const { name, nodeId, labels } = instance;
   const found = { kind: DataCopy_Kind.ASIDE, name, nodeId, instance };
   if (servicesOf(tx, [name]).length > 0) return { ...found, departure: undefined, isOutdated: false };
-  const former = record && formerCopiesOf(record).find((one) => isAt(one, instance));
+  const former = record?.formerCopies.find((one) => isAt(one, instance));
   const cause = labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT ? CopyCause.RESTORE : CopyCause.SET_ASIDE;
   const why = former?.departure?.at === undefined ? departure(cause, asideTimeMs(name)) : former.departure;
   return { ...found, former, departure: why, isOutdated: true };
@@ -211,9 +211,10 @@ function unusedCopy(instance: VolumeInstance, record: DataRecord | undefined): F
   const { name, nodeId, stampId, movedTo, outdatedAt, details } = instance;
   // A node that has stamps and was told would have marked the copy. So an unmarked volume there is somebody else's.
   const mayBeRecorded = movedTo !== '' || stampId === undefined || record?.untoldNodeIds.includes(nodeId) === true;
-  const formers = (record === undefined ? [] : formerCopiesOf(record)).filter((one) => !one.isDeleted);
+  const formers = (record?.formerCopies ?? []).filter((one) => !one.isDeleted);
   // If that node was told, and the mark is gone, tasks have used the copy again since the record was written.
-  const isUsedAgain = !mayBeRecorded && record?.formerCopies.some((one) => isAt(one, instance)) === true;
+  const isUsedAgain =
+    !mayBeRecorded && record?.formerCopies.some((one) => isAt(one, instance) && !isUndated(one)) === true;
   const former =
     formers.find((one) => !isUsedAgain && one.name === name && one.stampId !== '' && one.stampId === stampId) ??
     formers.find((one) => isAt(one, instance) && (mayBeRecorded || one.departure?.cause === CopyCause.SCALING));
@@ -265,7 +266,7 @@ function unboundDirectory(
 
 /** The other copies that the record knows of, newest first. */
 function rememberedCopies(record: DataRecord): readonly FoundCopy[] {
-  const formers = formerCopiesOf(record);
+  const formers = record.formerCopies;
   const remembered = formers
     // A move deletes the copy that it replaces if that is unchanged, so its aside may never have existed.
     .filter(

@@ -2,7 +2,7 @@
 import type { DataRecord, Node } from '../../../api/index.js';
 import { argv, type Argv } from '../../../base/index.js';
 import { hasAbility, SINCE_0_15 } from '../../../specs/abilities.js';
-import { formerCopiesOf, isAt } from './former-copies.js';
+import { isAt } from './former-copies.js';
 
 /**
  * @param to the node's name. Without one, the user has to choose a node.
@@ -22,7 +22,7 @@ export function moveCommand(volumes: readonly string[], to = 'NODE', replaced: r
 export function replaceableOn(node: Node | undefined, records: readonly DataRecord[]): readonly string[] {
   if (node === undefined || !hasAbility(node, SINCE_0_15)) return [];
   const hasOldCopy = (record: DataRecord): boolean => {
-    const former = formerCopiesOf(record).find((copy) => isAt(copy, { nodeId: node.id, name: record.volume }));
+    const former = record.formerCopies.find((copy) => isAt(copy, { nodeId: node.id, name: record.volume }));
     return former === undefined ? record.earlierNodeIds.includes(node.id) : !former.isDeleted;
   };
   return records.filter(hasOldCopy).map(({ volume }) => volume);

@@ -17,7 +17,6 @@ import { isStopped, resumed } from '../../../specs/stops.js';
 import { isTooLarge, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
 import { putSources } from '../../variables/model/records.js';
 import type { StackAutomation } from './deps.js';
-import { oldRecordOf } from './history/old-record.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
 import { RollbackRefused } from './history/stack-rollback.js';
@@ -126,12 +125,8 @@ export class Intake {
       if (!batch.update(isRemoved)) return;
       for (const deployment of batch.update((tx) => deploymentsOf(tx, stack)))
         batch.update((tx) => removeDeployment(tx, deployment));
-      const resources = batch.update((tx) => [
-        oldRecordOf(tx, stack),
-        ...revisionsOf(tx, stack).map(({ resource }) => resource),
-      ]);
-      for (const resource of resources)
-        if (resource !== undefined) batch.update((tx) => tx.remove('resource', resource.id));
+      for (const { resource } of batch.update((tx) => revisionsOf(tx, stack)))
+        batch.update((tx) => tx.remove('resource', resource.id));
     });
     await orAborted(removing, signal);
   }

@@ -41,7 +41,7 @@ import {
   type ChangeContext,
 } from '../../../manager/control-api/index.js';
 import { hasAbility, SINCE_0_11, SINCE_0_13 } from '../../../specs/abilities.js';
-import { imageSetting, type ImageDefaults } from '../../../specs/default-image.js';
+import { imageSetting } from '../../../specs/default-image.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type Store, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
@@ -62,8 +62,6 @@ import {
 import { proxyServiceSpec } from './proxy-service.js';
 
 const PORT_MAX = 65_535;
-
-const IMAGE_DEFAULTS: ImageDefaults = { current: DEFAULT_SETTINGS.image, unmarked: 'traefik:v3.7' };
 
 /**
  * Creates the proxy's network and service, or updates them. Repeating the same request changes nothing.
@@ -142,7 +140,7 @@ export function requestedSettings(
   const wanted = {
     ...(stored ?? create(ProxySettingsSchema, DEFAULT_SETTINGS)),
     ...Object.fromEntries(given),
-    ...imageSetting(stored, IMAGE_DEFAULTS, fields.includes('image') ? settings?.image : undefined),
+    ...imageSetting(stored, DEFAULT_SETTINGS.image, fields.includes('image') ? settings?.image : undefined),
   };
   const problem = problemIn(wanted);
   if (problem !== undefined) throw invalid(problem);

@@ -37,7 +37,6 @@ import {
   labelledServices,
   PROXY_KIND,
   proxyState,
-  putSettings,
   putState,
   routeKey,
   storedSettings,
@@ -157,7 +156,6 @@ export class ProxyServer implements Component {
 
   async #act(): Promise<number | undefined> {
     const { store, clock, random } = this.deps;
-    await this.#protectFromOlderLeaders();
     const table = (this.#table = store.view((tx) => tableOf(tx, clock.nowMs())));
     const proxyId = store.view(enabledProxy)?.serviceId;
     this.#serviceIds = new Set([proxyId ?? '', ...(table?.routes ?? []).map(({ service }) => service.id)]);
@@ -175,23 +173,6 @@ export class ProxyServer implements Component {
       nextChangeMs(table.hosts) - clock.nowMs(),
     );
     return clock.monotonicMs() + Math.ceil(waitMs);
-  }
-
-  /** Hides the proxy from older leaders while a site has basic auth; see {@link putSettings}. */
-  async #protectFromOlderLeaders(): Promise<void> {
-    const { store, random } = this.deps;
-    const changed = (tx: ReadTransaction) => {
-      const settings = enabledProxy(tx);
-      if (settings === undefined) return undefined;
-      const hasAuth = tx.find('service', by.all()).some(({ spec }) => authSecretName(spec) !== '');
-      const protectedServiceId = hasAuth ? settings.serviceId : '';
-      return protectedServiceId === settings.protectedServiceId ? undefined : { ...settings, protectedServiceId };
-    };
-    if (store.view(changed) === undefined) return;
-    await store.update((tx) => {
-      const settings = changed(tx);
-      if (settings !== undefined) putSettings(tx, random, settings);
-    });
   }
 
   #stateOf(tx: ReadTransaction, { routes, hosts, version, balancers }: Table): ProxyState {

@@ -6,13 +6,11 @@ import {
   DeploymentSchema,
   StackStatusSchema,
   type Deployment,
-  type Resource,
   type WentBack,
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import type { ReadTransaction, WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, putDeployment, removeDeployment, revisionsOf } from '../../../stacks/model/index.js';
-import { oldRecordOf, withOldRecord } from './old-record.js';
 import type { LatestDeployment } from './stack-deployments.js';
 
 /** How many of a stack's newest deployment records are kept. The last record of each stored revision is kept too. */
@@ -21,18 +19,9 @@ const NEWEST_KEPT = 10;
 /** The most records that one call trims. The limit leaves space for other changes in the same transaction. */
 const REMOVALS_MAX = 50;
 
-/**
- * The deployments of a stack, oldest first.
- * @param old the stack's status record from release 0.9.0 or 0.10.0, if it has one. Its content is merged in.
- */
-export function historyOf(tx: ReadTransaction, stack: string, old: Resource | undefined): readonly Deployment[] {
-  const stored = deploymentsOf(tx, stack);
-  return (old && withOldRecord(tx, stored, latestIn(stored, stack), old)) ?? stored;
-}
-
 /** The newest deployment of a stack. It has the number 0 if the stack has no history yet. */
 export function latestOf(tx: ReadTransaction, stack: string): LatestDeployment {
-  return latestIn(historyOf(tx, stack, oldRecordOf(tx, stack)), stack);
+  return latestIn(deploymentsOf(tx, stack), stack);
 }
 
 /**
@@ -45,45 +34,11 @@ export function latestIn(history: readonly Deployment[], stack: string): LatestD
   return { ...newest, stackStatus: newest.stackStatus ?? { ...earlier, changedMs: 0 } };
 }
 
-/**
- * Stores the newest deployment, and any records that `historyOf` has derived from an old status record, in which
- * releases 0.9.0 and 0.10.0 keep a stack's status. Unchanged records are not stored again. A record that `historyOf`
- * has left out as a duplicate is removed.
- *
- * The old status record stays as long as it is up to date, because a manager of those releases can still use it if it
- * becomes the leader again. It is removed once the stack's status differs from it.
- */
+/** Stores the newest deployment, unless it is unchanged. */
 export function storeLatest(tx: WriteTransaction, random: Random, latest: LatestDeployment): void {
-  const { stack, number } = latest;
-  if (number === 0) return;
-  const old = oldRecordOf(tx, stack);
-  const stored = new Map(deploymentsOf(tx, stack).map((one) => [one.number, one]));
-  const history = historyOf(tx, stack, old);
-  if (old !== undefined && isOnlyImported(history, stored, latest)) return;
-  for (const one of [...history.filter((each) => each.number !== number), latest]) {
-    const before = stored.get(one.number);
-    stored.delete(one.number);
-    if (before === undefined || !equals(DeploymentSchema, before, one)) putDeployment(tx, random, one);
-  }
-  for (const repeated of stored.values()) removeDeployment(tx, repeated);
-  if (old === undefined || equals(StackStatusSchema, latestIn(history, stack).stackStatus, latest.stackStatus)) return;
-  tx.remove('resource', old.id);
-}
-
-/**
- * Whether the history differs from the stored deployments only by the status that was imported from the old status
- * record. Nothing has happened to the stack then. The old record stays, and each read imports it again, so there is
- * nothing to store.
- */
-function isOnlyImported(
-  history: readonly Deployment[],
-  stored: ReadonlyMap<number, Deployment>,
-  latest: LatestDeployment,
-): boolean {
-  const isSame = (one: Deployment, other: Deployment | undefined): boolean =>
-    other !== undefined && equals(DeploymentSchema, one, other);
-  const isStored = (one: Deployment): boolean => isSame({ ...one, stackStatus: undefined }, stored.get(one.number));
-  return history.length === stored.size && isSame(latest, history.at(-1)) && history.every(isStored);
+  if (latest.number === 0) return;
+  const before = deploymentsOf(tx, latest.stack).find(({ number }) => number === latest.number);
+  if (before === undefined || !equals(DeploymentSchema, before, latest)) putDeployment(tx, random, latest);
 }
 
 /**

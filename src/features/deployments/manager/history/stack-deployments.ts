@@ -37,7 +37,7 @@ import { isWaiting } from './start-order.js';
 import { asInRevision } from './stack-revision.js';
 
 /** How many crashing specs are remembered for each service. It equals the default number of revisions of a stack. */
-export const CRASHES_MAX = 10;
+const CRASHES_MAX = 10;
 
 /**
  * When a service is first tracked, a failed update that is older than this starts no automatic rollback. It happened
@@ -191,7 +191,7 @@ export function deployedService(service: Service, change: DeployedService_Change
  * Compares a service with `old`, which is what the stack's status has about it. Returns the update that has happened
  * since, or undefined if there was none.
  */
-export function updateOf(service: Service, old: TrackedService | undefined): Update | undefined {
+function updateOf(service: Service, old: TrackedService | undefined): Update | undefined {
   const version = versionOf(service);
   const updatedMs = msFromTimestamp(service.updateStatus?.startedAt ?? service.meta?.updatedAt);
   const isRolledBack = hasRolledItselfBack(service);
@@ -315,7 +315,7 @@ function versionOf({ id, specVersion }: Service): ServiceVersion {
 }
 
 /** Whether both arguments have the same service id and the same spec version. */
-export function isSameVersion(one: ServiceVersion, other: ServiceVersion | undefined): boolean {
+function isSameVersion(one: ServiceVersion, other: ServiceVersion | undefined): boolean {
   return one.serviceId === other?.serviceId && one.specVersion === other.specVersion;
 }
 

@@ -1,9 +1,8 @@
-import { stackOf, type Finding, type StackStatus, type TrackedService, type WentBack } from '../../../../api/index.js';
+import type { Finding, StackStatus, TrackedService, WentBack } from '../../../../api/index.js';
 import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { allDeployments, failedUpdateMs } from '../../../stacks/model/index.js';
-import { historyOf, latestIn, standingRollback } from './deployment-records.js';
-import { OLD_RECORD_KIND } from './old-record.js';
+import { allDeployments, deploymentsOf, failedUpdateMs } from '../../../stacks/model/index.js';
+import { latestIn, standingRollback } from './deployment-records.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 type StackFinding = Omit<Finding, 'id' | 'severity' | 'subject'>;
@@ -13,9 +12,8 @@ type StackFinding = Omit<Finding, 'id' | 'severity' | 'subject'>;
  * it was rolled back automatically, or it is too large for revisions.
  */
 export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const old = new Map(tx.find('resource', by.resourceKind(OLD_RECORD_KIND)).map((one) => [stackOf(one) ?? '', one]));
-  return [...new Set([...allDeployments(tx).map(({ stack }) => stack), ...old.keys()])].flatMap((stack) => {
-    const history = historyOf(tx, stack, old.get(stack));
+  return [...new Set(allDeployments(tx).map(({ stack }) => stack))].flatMap((stack) => {
+    const history = deploymentsOf(tx, stack);
     const { stackStatus } = latestIn(history, stack);
     const [stuck] = stackStatus.services.flatMap((tracked) => refusedRollbackFinding(tx, stack, tracked) ?? []);
     const problem = stuck ?? wentBack(stack, standingRollback(history)) ?? tooLargeFinding(stack, stackStatus);

@@ -155,8 +155,7 @@ export function recordRevision(
 export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
   const annotations = resource.annotations ?? create(AnnotationsSchema);
   const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;
-  // Earlier releases do not know the mark `ran`. It is stored as `good` with an extra label, so that they can still
-  // choose the revision for a rollback.
+  // The state label says whether a rollback may choose the revision, which it may once the revision has run.
   labels[STACK_STATE_LABEL] = mark === 'ran' ? 'good' : mark;
   if (mark === 'ran') labels[STACK_UNPROVEN_LABEL] = 'true';
   const isUnchanged =

@@ -34,7 +34,6 @@ import {
 import type { Acts, AutomationDeps } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
-import { OLD_RECORD_KIND, oldRecordOf } from './old-record.js';
 import { RollbackRefused } from './stack-rollback.js';
 import {
   recordRefusal,
@@ -87,7 +86,7 @@ class StackReconciler implements Reconciler {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
       this.#schedule(stackOf(spec), 0, hasOwnLabels(spec?.annotations));
-    for (const kind of [REVISION_KIND, OLD_RECORD_KIND, DEPLOYMENT_KIND]) {
+    for (const kind of [REVISION_KIND, DEPLOYMENT_KIND]) {
       for (const resource of tx.find('resource', by.resourceKind(kind))) this.#schedule(stackOf(resource), 0, true);
     }
   }
@@ -183,19 +182,16 @@ class StackReconciler implements Reconciler {
 
   /**
    * Removes the history of a stack that has no services left (`isGone`), or that has no record of a deployment as a
-   * whole and no service whose labels ask for revisions. The deployment records are removed, and so is the status
-   * record of releases 0.9.0 and 0.10.0. The revisions are removed only if `isGone` is set.
+   * whole and no service whose labels ask for revisions. The revisions are removed only if `isGone` is set.
    */
   async #forget(stack: string, isGone: boolean): Promise<number | undefined> {
     const { store } = this.deps;
-    const [record, revisions] = store.view((tx) => [oldRecordOf(tx, stack), revisionsOf(tx, stack)] as const);
+    const revisions = store.view((tx) => revisionsOf(tx, stack));
     await store.batch((batch) => {
       for (const deployment of batch.update((tx) => deploymentsOf(tx, stack))) {
         batch.update((tx) => removeDeployment(tx, deployment));
       }
-      for (const resource of [record, ...(isGone ? revisions.map((revision) => revision.resource) : [])]) {
-        if (resource !== undefined) batch.update((tx) => tx.remove('resource', resource.id));
-      }
+      if (isGone) for (const { resource } of revisions) batch.update((tx) => tx.remove('resource', resource.id));
     });
     return isGone || revisions.length === 0 ? undefined : Infinity;
   }
