@@ -47,6 +47,7 @@ const FIELDS: {
     envFiles: 'a list of strings',
     stackFiles: 'a list of strings',
     prune: 'true or false',
+    push: 'true or false',
     previewMs: 'a number of 0 or more',
   },
   deploy: { ...CHANGE, takeOver: 'true or false' },

@@ -221,13 +221,14 @@ export class SwarmClient implements Client {
     if (!stack) throw new ClientError('refused', 'stack: give the name of the stack');
     if ('stackFiles' in source) {
       if ('previewMs' in source) throw new ClientError('refused', 'previewMs: a preview needs composeFiles');
+      if ('push' in source) throw new ClientError('refused', 'push: only composeFiles have builds');
       const agree = (isFirst: boolean) => this.#planFiles(source, review, isFirst);
       return submit === undefined
         ? void (await agree(true))
         : submit({ order: await newOrder(connection, machine), agree });
     }
-    const { composeFiles: file = [], profiles: profile = [], envFiles: envFile = [] } = source;
-    const flags = { file, profile, envFile, prune, previewMs: source.previewMs, plan: submit === undefined };
+    const { composeFiles: file = [], profiles: profile = [], envFiles: envFile = [], push = false } = source;
+    const flags = { file, profile, envFile, prune, push, previewMs: source.previewMs, plan: submit === undefined };
     using toolchain = await openToolchain({
       connection,
       manager: this.#manager,

@@ -43,6 +43,8 @@ export interface ComposeProject {
   readonly envFiles?: readonly string[];
   /** Removes the services that the files lack. */
   readonly prune?: boolean;
+  /** Pushes each build whose `image` names a registry, instead of copying it to the nodes. */
+  readonly push?: boolean;
   /** Deploys a preview, which expires after this time. */
   readonly previewMs?: number;
 }

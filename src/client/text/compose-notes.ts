@@ -64,10 +64,6 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): Told |
       return `  ${oneLine(event.reason)}`;
     case 'partly-sent':
       return warningNotice(`not every node has ${event.image}: a node asks a manager for it when it gets a task`);
-    case 'push-failed':
-      return warningNotice(
-        `cannot push ${event.images.join(', ')}, so the nodes get copies from now on: to push again, see docker login, and set pull_policy: build`,
-      );
     case 'build-output':
     case 'pulled':
       return [];

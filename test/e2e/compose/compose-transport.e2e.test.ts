@@ -81,10 +81,10 @@ function check(): void {
     await eventually(async () => expect([await sshProcesses(), await laptop.leftFiles()]).toEqual([[], []]));
   }
 
-  it('is built and deployed with one login by ssh, also if a push fails', LONG, async () => {
+  it('is built and deployed with one login by ssh, and not pushed', LONG, async () => {
     const vendor = { ...IDLE, build: 'app', image: `${laptop.registry.replace(':5000', ':1')}/vendor/app:1` };
     await write('one', { web: { ...ON_ALL, build: 'app', environment: ['SEEN=${DOCKER_HOST:-}'] }, vendor });
-    expect(await run('--context prod stack deploy blog --yes --no-cache')).toMatch(/deployment pushes[^]*get copies/);
+    expect(await run('--context prod stack deploy blog --yes --no-cache')).not.toContain('pushes');
     expect(await versions('blog_vendor')).toEqual(['one']);
     expect([laptop.logins, await versions('blog_web')]).toEqual([1, ['one', 'one']]);
     expect(await hosts[0].docker.ok(words('service inspect blog_web'))).not.toContain('swarmctl-');

@@ -57,7 +57,7 @@ const FILES = `mkdir -p /d/sub && cd /d && echo a >'ä b' && echo c >sub/c && ln
 const LISTING = `cd /d && stat -c '%u:%g %a' . &&
   find . -mindepth 1 -exec stat -c '%N %u:%g %a %h %Y' {} + -type f -exec md5sum {} + | sort`;
 
-const WITH_REGISTRY = '--file compose.yaml --file compose.override.yaml --file ci.yaml';
+const WITH_REGISTRY = '--push --file compose.yaml --file compose.override.yaml --file ci.yaml';
 
 const ROWS = "tea\nit's $5\nmüsli\n";
 

@@ -23,7 +23,7 @@ export const FLAG_REASONS: Readonly<Record<string, readonly string[]>> = {
   ),
 
   'It decides only which image is built, pulled or removed. To a node, a missing one is the mistyped image.': flags(
-    'stack deploy --pull --no-cache --with-registry-auth, node prune --foreign',
+    'stack deploy --pull --push --no-cache --with-registry-auth, node prune --foreign',
   ),
 
   'It concerns only services that an earlier release has deployed, which no stage has. folders.test.ts has them.':

@@ -37,6 +37,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         ).conflicts(['adopt', 'backup', 'composeFile']),
         new Option('--pull', 'build with the newest base images'),
         new Option('--no-cache', 'build without the cache, and deploy the result even if the sources are unchanged'),
+        new Option('--push', 'push each build whose image names a registry, instead of copying it to the nodes'),
         new Option('--prune', 'remove services that are no longer in the project'),
         new Option(
           '--new-defaults',

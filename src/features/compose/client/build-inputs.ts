@@ -47,7 +47,7 @@ const UNHASHED_KEYS: readonly string[] = [
   'context',
   'dockerfile',
   'dockerfile_inline',
-  'isCopied',
+  'isPushed',
   'pull',
   'tags',
 ];

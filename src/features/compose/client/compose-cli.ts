@@ -104,6 +104,10 @@ export interface ProjectDeps extends Toolchain {
    */
   readonly mayBindFolders?: boolean;
   readonly wantsNewDefaults?: boolean;
+  /** Whether `--push` was given. Nothing else sends a build to a registry. */
+  readonly wantsPush?: boolean;
+  /** Whether `--with-registry-auth` was given, so that the services get this machine's registry logins. */
+  readonly withRegistryAuth?: boolean;
   readonly isPreview?: boolean;
   /**
    * The value of `--adopt`: the name of the Compose project to take over. With `true`, the project is looked up under

@@ -81,7 +81,7 @@ beforeEach(async () => {
 });
 
 it('pushes before it deploys, and passes no value in an argument', async () => {
-  expect(await world.run('stack deploy shop --yes --detach')).toMatchObject({ code: 0 });
+  expect(await world.run('stack deploy shop --push --yes --detach')).toMatchObject({ code: 0 });
   expect(changes()).toEqual(['build', 'tag', 'push', 'deploy']);
   expect(containerOfSpec(world.service().spec?.task)).toMatchObject({
     image: expect.stringMatching(/^hub.example\/web:\w{12}/),
@@ -140,7 +140,7 @@ it('says that nothing was changed after Ctrl-C before the deployment', async () 
     return docker.run(args, ...rest);
   };
   world.openDocker = async () => ({ ...docker, run });
-  expect(await world.run('stack deploy shop --yes')).toMatchObject({
+  expect(await world.run('stack deploy shop --push --yes')).toMatchObject({
     code: 130,
     err: expect.stringContaining('no service was changed'),
   });
@@ -172,7 +172,7 @@ it("gives a service this machine's login on request, which it keeps while its re
   world.environment['DOCKER_CONFIG'] = '/d';
   world.terminal.files.set('/d/config.json', JSON.stringify({ auths: { 'hub.example': { auth: btoa('ann:a') } } }));
   for (const flag of ['--with-registry-auth', '--take-over']) {
-    expect(await world.run(`stack deploy shop --yes --detach ${flag}`)).toMatchObject({ code: 0 });
+    expect(await world.run(`stack deploy shop --push --yes --detach ${flag}`)).toMatchObject({ code: 0 });
     expect(atob(containerOfSpec(world.service().spec?.task)?.pullOptions?.registryAuth ?? '')).toContain('"ann"');
   }
   answers['config'] = config({ web: { image: 'other.example/web' } });
@@ -242,14 +242,14 @@ describe('a stack that changes after the plan', () => {
 
   it('is planned again and deployed with --yes, and not built again', async () => {
     await interfere(1);
-    const { code, out } = await world.run('stack deploy shop --prune --yes --detach');
+    const { code, out } = await world.run('stack deploy shop --push --prune --yes --detach');
     expect([code, out, names()]).toEqual([0, expect.stringMatching(/s0 +remove\n/), ['shop_web']]);
     expect(changes().filter((change) => change === 'build')).toHaveLength(1);
   });
 
   it('is given up if it never stops changing', async () => {
     await interfere(Infinity);
-    const { code, err } = await world.run('stack deploy shop --prune --yes');
+    const { code, err } = await world.run('stack deploy shop --push --prune --yes');
     expect([code, names().length]).toEqual([1, 20]);
     expect(err).toContain('20 times in a row, so no service was changed');
   });
@@ -273,7 +273,10 @@ it.each<[string, typeof answers]>([
 ])('deploys nothing, and says "%s"', async (text, faults) => {
   world.environment['SUDO_USER'] = 'ann';
   Object.assign(answers, faults);
-  expect(await world.run('stack deploy shop --yes')).toMatchObject({ code: 1, err: expect.stringContaining(text) });
+  expect(await world.run('stack deploy shop --push --yes')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining(text),
+  });
   expect(changes()).not.toContain('deploy');
 });
 

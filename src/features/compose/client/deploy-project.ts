@@ -48,15 +48,7 @@ import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
-import {
-  buildImages,
-  copiedInstead,
-  deliverableOf,
-  deliverImages,
-  namesOf,
-  pushNotes,
-  unbuiltImages,
-} from './images.js';
+import { buildImages, deliverableOf, deliverImages, namesOf, pushNotes, unbuiltImages } from './images.js';
 import { machineLogins } from './machine-logins.js';
 import { claimsByNode } from './node-data.js';
 import { prepare, refuseObstacles, type Prepared } from './prepare.js';
@@ -77,6 +69,7 @@ export interface ProjectOptions extends ProjectFlags, BuildFlags {
   readonly prune?: boolean;
   readonly newDefaults?: boolean;
   readonly withRegistryAuth?: boolean;
+  readonly push?: boolean;
   readonly adopt?: string | true;
   readonly largeFiles?: LargeFiles;
   /** Makes the stack a preview, which expires after this time. */
@@ -139,6 +132,8 @@ export async function readyProject(
     ...toolchain,
     compose,
     wantsNewDefaults: flags.newDefaults === true,
+    wantsPush: flags.push === true,
+    withRegistryAuth: flags.withRegistryAuth === true,
     isPreview: flags.previewMs !== undefined,
     mayBindFolders: flags.print !== true,
     adopt: flags.adopt,
@@ -157,13 +152,13 @@ export async function readyProject(
   const ordering = newOrder(connection, machine, compose.invocation.directory);
   ordering.catch(() => undefined);
   await using cleanUp = new AsyncDisposableStack();
-  let built = await buildImages(deps, first, cleanUp, flags);
+  const built = await buildImages(deps, first, cleanUp, flags);
   // Images are pulled to learn which volumes they declare, except in a takeover. There a pull could point a tag at a
   // newer image than the one that Compose's container runs, so that the takeover might change the image. The containers
   // show their volumes anyway.
   const learnsVolumes =
     first.opened.takeover === undefined && (await pullNewImages({ ...deps, built }, first.project, first.deployTarget));
-  let prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
+  const prepared = learnsVolumes || built.size > 0 ? await prepare(deps, first, built) : first;
   const hasStoredVariables = (await compose.known()).variables.length > 0;
   const order = { ...(await ordering), hasStoredVariables };
   let adopts = false;
@@ -173,17 +168,9 @@ export async function readyProject(
     const now = isFirst ? prepared : await prepare(deps, prepared, built);
     const sparedNow = isFirst ? spared : await servicesToSpare(compose, now, flags);
     const file = withInputLabels({ ...now, file: withImages(now.file, namesOf(built)) }, built);
-    return agreeOn(deps, { ...now, flags, spared: sparedNow, file }, { built, isFirst, review }).then(
-      (agreed) => {
-        adopts = now.opened.takeover !== undefined;
-        return agreed;
-      },
-      async (error: unknown) => {
-        // If a push has failed, plan again with those images copied to the nodes. Any other error is rethrown.
-        [prepared, built] = await copiedInstead(deps, prepared, built, error);
-        return agree(false);
-      },
-    );
+    const agreed = await agreeOn(deps, { ...now, flags, spared: sparedNow, file }, { built, isFirst, review });
+    adopts = now.opened.takeover !== undefined;
+    return agreed;
   };
   return { order, agree, adopts: () => adopts };
 }
@@ -213,9 +200,9 @@ async function agreeOn(
   { built, isFirst, review }: { readonly built: BuiltImages; readonly isFirst: boolean; readonly review: Review },
 ): Promise<Agreed> {
   const { report, docker } = deps;
-  const { project, flags, deployTarget, directories, conflict, opened } = translated;
+  const { project, deployTarget, directories, conflict, opened } = translated;
   if (conflict !== undefined) throw refusal(conflict);
-  const finder = new ImageFinder(deps, translated, { ...flags, built: namesOf(built), isPlan: false });
+  const finder = new ImageFinder(deps, translated, { built: namesOf(built), isPlan: false });
   const images = deliverableOf(built);
   // A built image gets its digest only when it is pushed. A project with such an image is therefore planned again after
   // the push.
@@ -296,7 +283,7 @@ async function showOnly(deps: ProjectDeps, prepared: TranslatedProject, review: 
   if (prepared.flags.print === true) {
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
-  const finder = new ImageFinder(deps, prepared, { ...prepared.flags, built: images, isPlan: true });
+  const finder = new ImageFinder(deps, prepared, { built: images, isPlan: true });
   const file = withInputLabels({ ...prepared, file: withImages(prepared.file, images) }, new Map());
   const { planned, items, messages } = await plan(deps, { ...prepared, file }, finder);
   await reportData(deps, prepared, items);

@@ -78,7 +78,6 @@ export type ComposeEvent =
       readonly state: 'running' | 'done' | 'failed';
       readonly output: string;
     }
-  | { readonly kind: 'push-failed'; readonly images: readonly string[] }
   /** The project was planned again after its images were pushed. `messages` has the warnings that are new. */
   | { readonly kind: 'replanned'; readonly messages: readonly Notice[] }
   /** The stack file that `--print` asks for. */

@@ -1,8 +1,7 @@
 import { isSwarmImage } from '../../../api/index.js';
-import { isSwarmError, within } from '../../../base/index.js';
 import { isSettled, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
 import { findImage, localImage } from '../../images/client/push.js';
-import { ADVICE_MS, askRegistry, failedAnswer, type RegistryAnswer } from '../../images/client/registry.js';
+import { registryAnswer, type RegistryAnswer } from '../../images/client/registry.js';
 import type { FindImage } from '../../images/client/stack-images.js';
 import { imageFingerprint } from '../../images/model/image-fingerprint.js';
 import { plainName, referenceIn } from '../../images/model/image-names.js';
@@ -21,8 +20,6 @@ const UNASKED: RegistryAnswer = { kind: 'unasked' };
 interface Options {
   readonly built: Images;
   readonly isPlan: boolean;
-  /** Whether `--with-registry-auth` was given, so that the services get this machine's registry logins. */
-  readonly withRegistryAuth?: boolean;
 }
 
 /**
@@ -62,7 +59,7 @@ export class ImageFinder {
 
   readonly find: FindImage = (use, registryAuth) => {
     const facts =
-      this.#facts.get(use.name) ?? this.#examine(use, this.#options.withRegistryAuth === true ? registryAuth : '');
+      this.#facts.get(use.name) ?? this.#examine(use, this.#deps.withRegistryAuth === true ? registryAuth : '');
     this.#facts.set(use.name, facts);
     return facts;
   };
@@ -120,15 +117,8 @@ export class ImageFinder {
    * Asks the registry for the image's digest. Unless the specs need the answer (`isNeeded`), it only serves for a note,
    * and the call has a short timeout.
    */
-  async #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
-    const { engine, connection } = this.#deps;
-    const ask = (signal: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, signal);
-    try {
-      return await (isNeeded ? ask(connection.signal) : within(connection.clock, ADVICE_MS, connection.signal, ask));
-    } catch (error) {
-      if (!isSwarmError(error) || connection.signal.aborted) throw error;
-      return failedAnswer(error);
-    }
+  #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
+    return registryAnswer(this.#deps.connection, this.#deps.engine, name, { registryAuth, isNeeded });
   }
 
   /**

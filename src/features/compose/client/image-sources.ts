@@ -1,107 +1,139 @@
-import { isSwarmImage } from '../../../api/index.js';
-import { isSwarmError, within } from '../../../base/index.js';
-import { CONTAINERS_ABILITY, hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
-import { ADVICE_MS, askRegistry } from '../../images/client/registry.js';
+import {
+  engineArchitecture,
+  isSwarmImage,
+  nodeMatches,
+  parseConstraints,
+  shownNodeName,
+  unlessWrong,
+  type Node,
+} from '../../../api/index.js';
+import { listOf } from '../../../base/index.js';
+import { isStock } from '../../../specs/node-programs.js';
+import { architectureOf } from '../../images/client/receivers.js';
+import { registryAnswer, type RegistryAnswer } from '../../images/client/registry.js';
 import { isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
-import { repositoryOf, withCopied } from '../model/builds.js';
-import { hasComposeDefaults, managersHave } from '../model/defaults.js';
-import { deployedImage, type DeployTarget } from '../model/placement.js';
+import { localImagesOf, repositoryOf, withPushed } from '../model/builds.js';
+import { hasComposeDefaults } from '../model/defaults.js';
+import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';
 import { mapValues, namedServicesOf, type NamedService, type Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
-import type { Toolchain } from './deps.js';
+import type { ProjectDeps } from './compose-cli.js';
 
 /** The values of `pull_policy` with which Compose builds an image only if it cannot pull it. */
 const PULLING_POLICY = /^(always|missing|if_not_present|daily|weekly|every_)/;
 
 /**
- * Decides for each service with both `image` and `build` whether its image is pulled, built and pushed, or built and
- * copied to the nodes. In the returned project, a pulled service has no `build`, and a copied build has `isCopied`.
+ * Decides for each service with both `image` and `build` whether its image is pulled or built. A build is copied to the
+ * nodes. Only `--push` makes it go to a registry, because a push cannot be taken back, and `docker compose up` never
+ * pushes. In the returned project, a pulled service has no `build`, and a pushed build has `isPushed`.
  */
 export async function withImageSources(
-  deps: Toolchain,
+  deps: ProjectDeps,
   project: Project,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<Project> {
   const builders = namedServicesOf(project).filter(({ service }) => service.build !== undefined && service.image);
   const byImage = [...Map.groupBy(builders, ({ service }) => plainName(service.image ?? ''))];
-  const sources = await Promise.all(
-    byImage.map(([image, namedServices]) => sourceOf(deps, image, namedServices, deployTarget)),
+  const pulled = await Promise.all(
+    byImage.map(async ([image, users]) => ((await isPulled(deps, image, users, deployTarget, remarks)) ? users : [])),
   );
-  const namesWith = (...wanted: readonly Source[]): readonly string[] =>
-    byImage.flatMap(([, namedServices], at) =>
-      wanted.includes(sources[at]) ? namedServices.map(({ name }) => name) : [],
-    );
-  for (const name of namesWith('published')) {
-    const text = 'its registry has an image of this name, so the build is copied to the nodes and not pushed';
-    const remedy = 'set pull_policy: missing to run that image, or pull_policy: build to push';
-    remarks.note('published-image', `services.${name}.image`, text, { remedy });
-  }
-  const pulled = new Set(namesWith('pulled'));
+  const pulledNames = new Set(pulled.flat().map(({ name }) => name));
   const services = mapValues(project.services, (service, name) => {
     const { build: _, ...unbuilt } = service;
-    return pulled.has(name) ? unbuilt : service;
+    return pulledNames.has(name) ? unbuilt : service;
   });
-  return withCopied({ ...project, services }, namesWith('copied', 'published'));
+  if (deps.wantsPush !== true) return { ...project, services };
+  for (const one of builders.filter(({ name }) => !pulledNames.has(name))) {
+    if (!isSwarmImage(repositoryOf(one, true)) || one.service.image?.includes('/') !== true) continue;
+    const text = "it names no registry's host, so the build is copied to the nodes and not pushed";
+    remarks.note('unpushed-image', `services.${one.name}.image`, text, { remedy: 'for Docker Hub, write docker.io/' });
+  }
+  return withPushed({ ...project, services });
 }
 
-/**
- * How a service with `build` and `image` gets its image:
- * - `pulled`: it is not built.
- * - `copied`: it is built and copied to the nodes, because the deployed service already has a copied image.
- * - `published`: a registry already publishes an image of that name. The build is copied to the nodes and not pushed,
- *   because a push could overwrite somebody else's image.
- * - undefined: it is built, and pushed if the name has a registry.
- */
-type Source = 'pulled' | 'copied' | 'published' | undefined;
-
-/**
- * Decides the source of one image for the services that build it. `pull_policy` decides first. After that,
- * deployed services keep getting the image as they did in the last deployment, and only otherwise is it `published`.
- */
-async function sourceOf(
-  deps: Toolchain,
+/** Whether the services that build this image take it from its registry instead, as their `pull_policy` allows. */
+async function isPulled(
+  deps: ProjectDeps,
   image: string,
-  namedServices: readonly NamedService[],
+  users: readonly NamedService[],
   deployTarget: DeployTarget,
-): Promise<Source> {
-  const [first] = namedServices;
-  if (first === undefined || referenceIn(image) === undefined) return undefined;
-  const policies = namedServices.map(({ service }) => service.pull_policy ?? '');
-  if (policies.includes('build')) return undefined;
-  // The image's repository in a normal build, and its repository if the build is copied to the nodes.
-  const usual = repositoryOf(first);
-  const copied = repositoryOf(first, true);
-  const having = (repository: string): readonly NamedService[] =>
-    namedServices.filter((one) => deployedImage(one, deployTarget).startsWith(`${repository}:`) && !isPulled(one));
-  const isPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, deployTarget), image);
+  remarks: Remarks,
+): Promise<boolean> {
+  const policies = users.map(({ service }) => service.pull_policy ?? '');
+  const mayPull = !policies.includes('build') && policies.some((policy) => PULLING_POLICY.test(policy));
+  if (!mayPull || referenceIn(image) === undefined) return false;
+  const runsPulled = (one: NamedService): boolean => isImageOf(deployedImage(one, deployTarget), image);
+  const isNamed = (one: NamedService, isPushed: boolean): boolean =>
+    deployedImage(one, deployTarget).startsWith(`${repositoryOf(one, isPushed)}:`);
+  const runningBuilds = users.filter((one) => !runsPulled(one) && (isNamed(one, true) || isNamed(one, false)));
   // A service that was deployed with a built image, and lacks the Compose defaults, does not change to a pulled image.
-  const staysBuilt = [...having(usual), ...having(copied)].some((one) => !hasComposeDefaults(one, deployTarget));
-  const mayPull = policies.some((policy) => PULLING_POLICY.test(policy)) && !staysBuilt;
-  if (mayPull && (namedServices.some(isPulled) || (await isInRegistry(deps, image)))) return 'pulled';
-  if (isSwarmImage(usual) || having(usual).length > 0) return undefined;
-  if (having(copied).length > 0) return 'copied';
-  return !mayPull && canCopy(deps, deployTarget) && (await isInRegistry(deps, image)) ? 'published' : undefined;
+  if (runningBuilds.some((one) => !hasComposeDefaults(one, deployTarget))) return false;
+  if (users.some(runsPulled)) return true;
+  const answer = await registryAnswer(deps.connection, deps.engine, image);
+  if (answer.kind === 'denied' && deps.withRegistryAuth === true) return isFoundByDocker(deps, image);
+  // Without an answer, services that run a build go on doing so. For others it is unknown which code they should run.
+  if (answer.kind === 'failed' && runningBuilds.length === 0) refuseUnanswered(deps, users, answer, remarks);
+  return answer.kind === 'found';
 }
 
-/** Whether all nodes can receive an image directly from this user, without a registry. */
-export function canCopy({ isAdmin }: Pick<Toolchain, 'isAdmin'>, deployTarget: DeployTarget): boolean {
-  return (
-    deployTarget.nodes.every((node) => hasAbility(node, CONTAINERS_ABILITY)) &&
-    (isAdmin || managersHave(SINCE_0_11, deployTarget))
-  );
+function refuseUnanswered(
+  { services }: ProjectDeps,
+  users: readonly NamedService[],
+  { reason }: Extract<RegistryAnswer, { kind: 'failed' }>,
+  remarks: Remarks,
+): void {
+  const text = `the registry has not said whether it has the image (${reason}): try again, or set pull_policy: build`;
+  for (const { name } of users.filter((one) => services?.includes(one.name) ?? true))
+    remarks.refuse(`services.${name}.pull_policy`, text);
 }
 
-/** Whether the registry confirms within a short time that it has the image. */
-export async function isInRegistry(
-  { connection, engine }: Pick<Toolchain, 'connection' | 'engine'>,
+/** Whether the docker command finds the image in its registry. It may have a login that the swarm lacks. */
+export async function isFoundByDocker(
+  { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
   image: string,
 ): Promise<boolean> {
-  try {
-    await within(connection.clock, ADVICE_MS, connection.signal, (signal) => askRegistry(engine, image, '', signal));
-    return true;
-  } catch (error) {
-    if (!isSwarmError(error) || connection.signal.aborted) throw error;
-    return false;
+  return (await docker.run(['buildx', 'imagetools', 'inspect', '--raw', image], {}, connection.signal)).code === 0;
+}
+
+/**
+ * Refuses to copy a build that names a registry, if the copy would miss nodes that could pull it from there. A service
+ * that already runs a copy loses no node.
+ * @param names the services that the deployment changes.
+ */
+export function checkCopies(
+  project: Project,
+  names: readonly string[],
+  deployTarget: DeployTarget,
+  remarks: Remarks,
+): void {
+  for (const { builder, repository, users } of localImagesOf(project)) {
+    const source = users.find(({ name }) => name === builder);
+    if (source === undefined || repository === repositoryOf(source, true)) continue;
+    for (const user of users) {
+      if (!names.includes(user.name) || isSwarmImage(deployedImage(user, deployTarget))) continue;
+      const gap = gapOfCopy(source, nodesFor(user, deployTarget));
+      if (gap === undefined) continue;
+      const remedy = `add --push to publish it as ${repositoryOf(source, true)}, or remove the registry from image to do without those nodes`;
+      remarks.refuse(`services.${user.name}.image`, `a copy of its build ${gap}: ${remedy}`);
+    }
   }
+}
+
+/** Why a copied image would not run on all of these nodes. Undefined if it would. */
+function gapOfCopy({ service }: NamedService, nodes: readonly Node[]): string | undefined {
+  const stock = nodes.filter(isStock).map(shownNodeName);
+  if (stock.length > 0) return `cannot reach stock Docker on ${listOf(stock)}`;
+  const platforms = service.platform === undefined ? (service.build?.platforms ?? []) : [];
+  const built = platforms.map((one) => engineArchitecture(one.split('/')[1] ?? ''));
+  const needed = new Set(nodes.map((node) => engineArchitecture(architectureOf(node))));
+  const both = [...needed].filter((one) => built.includes(one)).sort();
+  return both.length > 1 ? `runs on only one of ${listOf(both)}` : undefined;
+}
+
+/** The nodes on which the Compose file lets the service run. */
+function nodesFor(user: NamedService, deployTarget: DeployTarget): readonly Node[] {
+  const pinned = pinnedNodeOf(user, deployTarget)?.nodeId;
+  const constraints = unlessWrong(() => parseConstraints(user.service.deploy?.placement?.constraints ?? [])) ?? [];
+  return deployTarget.nodes.filter((node) => (pinned ?? node.id) === node.id && nodeMatches(constraints, node));
 }

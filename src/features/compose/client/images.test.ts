@@ -12,7 +12,7 @@ import { Code, SECOND_MS, sleep, SwarmError } from '../../../base/index.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
 import { bindService } from '../../../rpc/index.js';
-import { CONTAINERS_ABILITY } from '../../../specs/abilities.js';
+import { abilityLabels, CONTAINERS_ABILITY, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
 import { localImagesOf, runImagesOf, withBuildersFirst } from '../model/builds.js';
 import { emptyEntry } from '../model/project-disk.js';
@@ -37,6 +37,8 @@ let base: ImageInspect;
 let source: string;
 let duringBuild: () => void;
 let isPushDenied: boolean;
+/** Whether the docker command finds images that the swarm may not see. */
+let hasOwnLogin: boolean;
 let variables: Named<string>;
 let files: readonly string[];
 let calls: (RunOptions & { readonly line: string })[];
@@ -52,9 +54,9 @@ const deploy = (flags = '--yes --detach') => world.run(`stack deploy shop --verb
 const deployedImage = () => imageOfSpec(world.service().spec?.task);
 const count = (word: string) => calls.filter(({ line }) => line.split(' ').includes(word)).length;
 
-async function putNode(id: string, architecture: string): Promise<void> {
+async function putNode(id: string, architecture: string, isStock = false): Promise<void> {
   const node = workerNode(id, `host-${id}`);
-  const engine = { labels: { [`com.swarmkit.can.${CONTAINERS_ABILITY}`]: 'true' } };
+  const engine = { labels: isStock ? {} : abilityLabels([PROTOCOL_LEVEL, CONTAINERS_ABILITY]) };
   const description = { hostname: `host-${id}`, platform: { os: 'linux', architecture }, engine };
   await world.put('node', { ...node, description: create(NodeSchema, { description }).description });
 }
@@ -102,6 +104,7 @@ beforeEach(async () => {
   [services, result, variables, files, calls] = [{ web: { build: {} } }, imageOf('own'), {}, [], []];
   [images, registry, answers] = [new Map(), new Map(), { n1: OfferedNode_Answer.HAS_IMAGE }];
   isPushDenied = false;
+  hasOwnLogin = false;
   base = imageOf('base');
   source = 'one';
   duringBuild = () => undefined;
@@ -109,7 +112,7 @@ beforeEach(async () => {
   world.openDocker = async () => ({
     run: async (args, options) => {
       calls.push({ ...options, line: args.join(' ') });
-      if (args[1] === 'imagetools') return { code: 1, out: '', err: '' };
+      if (args[1] === 'imagetools') return { code: hasOwnLogin ? 0 : 1, out: '', err: '' };
       if (args[0] === 'push' && isPushDenied) return { code: 1, out: '', err: '' };
       return {
         code: 0,
@@ -181,11 +184,11 @@ describe('a build', () => {
     'keeps its name and image under another Compose (image: %s)',
     async (image) => {
       services = { web: { build: {}, ...(image && { image }) } };
-      await deploy();
+      await deploy('--yes --detach --push');
       const first = result;
       const name = deployedImage();
       result = imageOf('own', '5.5.1');
-      expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
+      expect((await deploy('--yes --detach --take-over --push')).out).toContain('shop_web: stays');
       expect([deployedImage(), images.get(name.split('@')[0] ?? '')]).toEqual([name, first]);
       expect([name.endsWith(OLD), count('push')]).toEqual(image === undefined ? [false, 0] : [true, 1]);
     },
@@ -410,12 +413,12 @@ describe('a build without a cache', () => {
 
   it('keeps an image that only its registry has, and pushes nothing', async () => {
     services = { web: { build, image: 'hub.example/web' } };
-    await deploy();
+    await deploy('--yes --detach --push');
     images.clear();
-    expect([await isReplaced(), count('push')]).toEqual([false, 1]);
+    expect([await isReplaced('--push'), count('push')]).toEqual([false, 1]);
     images.clear();
     registry.clear();
-    expect(await isReplaced()).toBe(true);
+    expect(await isReplaced('--push')).toBe(true);
   });
 
   it('changes nothing in a service of 0.13.0, which has no record of its inputs', async () => {
@@ -441,53 +444,95 @@ it('names a shared build after the service that takes requests, unless the stack
 describe('a build beside the name of a registry', () => {
   const IMAGE = 'hub.example:5000/vendor/app:1';
   const COPY = /^swarmkit.invalid\/hub.example.5000\/vendor\/app:\w{12}$/;
-  const again = () => deploy('--yes --detach --take-over');
-  beforeEach(() => void (services = { web: { build: {}, image: IMAGE } }));
+  const again = (flags = '') => deploy(`--yes --detach --take-over ${flags}`.trim());
+  const having = (keys: ProjectService) => void (services = { web: { build: {}, image: IMAGE, ...keys } });
+  beforeEach(() => having({}));
 
-  it('is named by the plan before it is pushed, and takes the flags of a build', async () => {
-    expect((await deploy('--plan')).err).toContain('note: the deployment pushes hub.example:5000/vendor/app\n');
-    expect((await deploy('--yes --detach --pull --no-cache')).err).toMatch(/pushes \S+app:\w{12}\nsending/);
+  it.each<[string, string | Code, ProjectService]>([
+    ['has the image', NEW, {}],
+    ['lacks the tag', Code.NOT_FOUND, {}],
+    ['limits its requests', Code.RESOURCE_EXHAUSTED, {}],
+    ['fails', Code.UNKNOWN, {}],
+    ['wants a login', Code.UNAUTHENTICATED, {}],
+    ['has the image, and Compose always builds', NEW, { pull_policy: 'build' }],
+    ['lacks an image that Compose would pull', Code.NOT_FOUND, { pull_policy: 'always' }],
+    ['is Docker Hub, and lacks the repository', Code.PERMISSION_DENIED, { image: 'docker.io/me/app' }],
+  ])('is copied and not pushed if the registry %s', async (_what, answer, keys) => {
+    for (const name of [IMAGE, 'me/app:latest']) registry.set(name, answer);
+    having(keys);
+    expect(await deploy()).toMatchObject({ code: 0 });
+    expect([deployedImage(), count('push')]).toEqual([expect.stringMatching(/^swarmkit.invalid\//), 0]);
+  });
+
+  it('is pushed with --push, which the plan says, and takes the flags of a build', async () => {
+    expect((await deploy('--plan --push')).err).toContain('note: the deployment pushes hub.example:5000/vendor/app\n');
+    expect((await deploy('--yes --detach --push --pull --no-cache')).err).toMatch(/pushes \S+app:\w{12}\nsending/);
     expect(calls.map(({ line }) => line)).toContainEqual(expect.stringMatching(/ build --pull --no-cache -- web$/));
-    expect((await again()).err).not.toContain('pushes');
+    expect(deployedImage()).toMatch(/^hub.example:5000\/vendor\/app:\w{12}@/);
+    expect((await again('--push')).err).not.toContain('pushes');
   });
 
-  it('is copied if the push fails, and from then on without another attempt', async () => {
-    isPushDenied = true;
-    expect(await deploy()).toMatchObject({ code: 0, err: expect.stringContaining('so the nodes get copies') });
-    expect(deployedImage()).toMatch(COPY);
-    expect([(await again()).out.includes('shop_web: stays'), count('push')]).toEqual([true, 1]);
-    [isPushDenied, services] = [false, { web: { build: {}, image: IMAGE, pull_policy: 'build' } }];
+  it('is not pushed again because the service runs a pushed image', async () => {
+    await again('--push');
+    result = imageOf('changed');
     await again();
-    expect(deployedImage()).toMatch(/^hub.example:5000/);
+    expect([deployedImage(), count('push')]).toEqual([expect.stringMatching(COPY), 1]);
   });
 
-  it('is refused if the push fails and a node takes no copies', async () => {
-    await world.put('node', workerNode('n2', 'stock'));
+  it('is not pushed to Docker Hub, even with --push, unless its name says so', async () => {
+    having({ image: 'me/app' });
+    expect((await again('--push')).err).toContain("it names no registry's host");
+    expect(count('push')).toBe(0);
+  });
+
+  it('changes nothing if the push fails', async () => {
     isPushDenied = true;
-    expect(await deploy()).toMatchObject({ code: 1, err: expect.stringContaining('no service was changed') });
+    expect(await again('--push')).toMatchObject({ code: 1, err: expect.stringContaining('no service was changed') });
   });
 
-  it.each<[string | undefined, RegExp, number, number]>([
-    [undefined, COPY, 1, 0],
-    ['build', /^hub.example:5000\/vendor\/app:\w{12}@/, 1, 1],
-    ['missing', /app:1@sha256:2+$/, 0, 0],
-  ])('follows pull_policy %s if the registry has the image', async (pull_policy, name, builds, pushes) => {
+  it.each<[string, boolean, ProjectService]>([
+    ['cannot reach stock Docker on host-n2', true, {}],
+    ['runs on only one of aarch64, x86_64', false, { build: { platforms: ['linux/amd64', 'linux/arm64'] } }],
+  ])('is refused without --push if a copy %s', async (gap, isStock, keys) => {
+    await putNode('n2', 'aarch64', isStock);
+    having(keys);
+    expect(await again()).toMatchObject({ code: 1, err: expect.stringContaining(`${gap}: add --push to publish`) });
+    expect([count('build'), count('push')]).toEqual([0, 0]);
+    expect(await again('--push')).toMatchObject({ code: 0 });
+  });
+
+  it('is copied beside a stock node if it may not run there, or runs a copy already', async () => {
+    await putNode('n2', 'x86_64', true);
+    having({ deploy: { placement: { constraints: ['node.id!=n2'] } } });
+    expect(await again()).toMatchObject({ code: 0 });
+    having({});
+    expect(await again()).toMatchObject({ code: 0 });
+  });
+
+  it('is pulled, and not built, if pull_policy allows that and the registry has the image', async () => {
     registry.set(IMAGE, NEW);
-    services = { web: { build: {}, image: IMAGE, ...(pull_policy && { pull_policy }) } };
-    const { err } = await deploy();
-    expect([deployedImage(), count('build'), count('push')]).toEqual([expect.stringMatching(name), builds, pushes]);
-    expect(err.includes('copied to the nodes and not pushed')).toBe(pull_policy === undefined);
+    having({ pull_policy: 'missing' });
+    await deploy();
+    expect([deployedImage(), count('build')]).toEqual([`${IMAGE}@${NEW}`, 0]);
   });
 
-  it.each([undefined, 'missing'])(
-    'stays built and pushed where it was so before (pull_policy %s)',
-    async (pull_policy) => {
-      services = { web: { build: {}, image: IMAGE, ...(pull_policy && { pull_policy }) } };
-      await deploy();
-      registry.set(IMAGE, NEW);
-      expect((await again()).out).toContain('shop_web: stays');
-    },
-  );
+  it("is pulled if only this machine's login finds the image, and the services get that login", async () => {
+    registry.set(IMAGE, Code.UNAUTHENTICATED);
+    hasOwnLogin = true;
+    having({ pull_policy: 'missing' });
+    await again('--with-registry-auth');
+    expect([deployedImage(), count('build')]).toEqual([IMAGE, 0]);
+  });
+
+  it('is not built in place of an image about which the registry gave no answer, unless it runs a build', async () => {
+    registry.set(IMAGE, Code.RESOURCE_EXHAUSTED);
+    having({ pull_policy: 'missing' });
+    expect(await again()).toMatchObject({ code: 1, err: expect.stringContaining('or set pull_policy: build') });
+    having({ pull_policy: 'build' });
+    await again();
+    having({ pull_policy: 'missing' });
+    expect((await again()).out).toContain('shop_web: stays');
+  });
 });
 
 describe('an image for another processor', () => {

@@ -7,7 +7,7 @@ import {
   type Notice,
   type StackPlan,
 } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, NEVER, newId, oneLine, SwarmError, within } from '../../../base/index.js';
+import { errorText, isSwarmError, NEVER, newId, oneLine, within } from '../../../base/index.js';
 import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';
 import { imageArchitectures, platformInspections, type ImageInspect } from '../../images/model/image-fingerprint.js';
@@ -16,7 +16,6 @@ import { swarmctlFor } from '../../manager-address.js';
 import {
   localImagesOf,
   runImagesOf,
-  withCopied,
   type BuiltImage,
   type BuiltImages,
   type Images,
@@ -32,7 +31,6 @@ import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, earlierTags, settingsDigests, type BuiltFor, type WholeImage } from './content-name.js';
 import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
-import { canCopy } from './image-sources.js';
 import { keepTags } from './kept-tags.js';
 import type { Prepared } from './prepare.js';
 import { isBuiltFrom, unchangedImage } from './unchanged-image.js';
@@ -301,15 +299,6 @@ export async function pushNotes(images: Images, finder: ImageFinder): Promise<re
   return pushed.size === 0 ? [] : [noteNotice(`the deployment pushes ${[...pushed].sort().join(', ')}`)];
 }
 
-/**
- * The error for images whose push has failed, and that can be copied to the nodes instead. See {@link copiedInstead}.
- */
-export class PushFailed extends SwarmError {
-  constructor(readonly images: readonly string[]) {
-    super(Code.FAILED_PRECONDITION, `docker push ${images.join(', ')} failed: see docker login`);
-  }
-}
-
 interface Delivery {
   readonly stack: string;
   readonly images: Images;
@@ -324,7 +313,6 @@ export async function deliverImages(
   finder: ImageFinder,
 ): Promise<void> {
   const { connection, machine, report, docker } = deps;
-  const failed: string[] = [];
   for (const [image, users] of Map.groupBy(images.keys(), (service) => images.get(service) ?? '')) {
     // A user who is not an admin may copy only images that are named after the stack. An image with another name was
     // deployed by an admin, who has copied it already.
@@ -337,36 +325,12 @@ export async function deliverImages(
       continue;
     }
     const { code } = await docker.run(['push', image], { isShown: true }, connection.signal);
-    if (code === 0) finder.notePush(image);
-    else if (canCopy(deps, deployTarget)) failed.push(image);
-    else throw dockerCommandError(machine, `docker push ${image} failed, and no service was changed`);
+    if (code !== 0) {
+      const remedy = 'see docker login, or leave out --push to copy the image to the nodes';
+      throw dockerCommandError(machine, `docker push ${image} failed, and no service was changed: ${remedy}`);
+    }
+    finder.notePush(image);
   }
-  if (failed.length > 0) throw new PushFailed(failed);
-}
-
-/**
- * Recovers from {@link PushFailed}, and rethrows any other error. It returns the project and its images, changed so
- * that the failed images are copied to the nodes instead of pushed. The caller must pass both to `prepare` again.
- */
-export async function copiedInstead(
-  deps: ProjectDeps,
-  prepared: Prepared,
-  built: BuiltImages,
-  error: unknown,
-): Promise<readonly [Prepared, BuiltImages]> {
-  if (!(error instanceof PushFailed)) throw error;
-  const { connection, engine } = deps;
-  await deps.report({ kind: 'push-failed', images: error.images });
-  const services = [...built].flatMap(([service, { name }]) => (error.images.includes(name) ? service : []));
-  const renamed = new Map(built);
-  for (const one of localImagesOf(withCopied(prepared.project, services))) {
-    const image = one.users.map(({ name }) => built.get(name)).find(Boolean);
-    if (image === undefined || !error.images.includes(image.name)) continue;
-    const whole = await wholeImage(deps, await localImage(engine, image.name, connection.signal));
-    const name = await tagByContent(deps, one, prepared.deployTarget, whole);
-    for (const user of one.users) renamed.set(user.name, { ...image, name });
-  }
-  return [{ ...prepared, intermediate: withCopied(prepared.intermediate, services) }, renamed];
 }
 
 /**

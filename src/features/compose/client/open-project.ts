@@ -12,6 +12,7 @@ import { longCall } from '../../connection.js';
 import { withoutTag } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
 import { swarmctlFor } from '../../manager-address.js';
+import { registryAnswer } from '../../images/client/registry.js';
 import { withAdopted } from '../model/adopted.js';
 import {
   adoptionOf,
@@ -39,7 +40,6 @@ import { Remarks } from '../model/remarks.js';
 import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
 import { noteVolumesOfRenamed } from '../model/unmatched-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
-import { isInRegistry } from './image-sources.js';
 import { adoptVariables } from './import-variables.js';
 import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 
@@ -219,11 +219,12 @@ async function withRegistrysImage(deps: ProjectDeps, matched: MatchedContainer):
   // The containerd image store lists no digest for an image that has lost its tag. In that store the image's id is its
   // digest, so the registry is asked for the id.
   const byDigest = `${withoutTag(details.image)}@${details.imageId}`;
-  if (details.hasTagMoved && details.imageId !== '' && (await isInRegistry(deps, byDigest)))
+  const answerFor = async (name: string) => (await registryAnswer(deps.connection, deps.engine, name)).kind;
+  if (details.hasTagMoved && details.imageId !== '' && (await answerFor(byDigest)) === 'found')
     return { ...matched, details: { ...details, imageDigests: [byDigest] } };
   // An image that was loaded from a file has no digest. If the registry has an image of that name, a node would pull
   // that other image, so the tag counts as moved.
-  const hasTagMoved = details.hasTagMoved || (await isInRegistry(deps, details.image));
+  const hasTagMoved = details.hasTagMoved || (await answerFor(details.image)) === 'found';
   return { ...matched, details: { ...details, hasTagMoved } };
 }
 

@@ -23,7 +23,7 @@ import { withBackups } from './backup-jobs.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { ProjectRefused, type ComposeDeps } from './deps.js';
 import { readDeployTarget } from './environment-checks.js';
-import { withImageSources } from './image-sources.js';
+import { checkCopies, withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
 import { checkInnerMounts } from './inner-mounts.js';
 import { checkNewDirectories, lossesOf, realPathsOn } from './left-volumes.js';
@@ -108,6 +108,7 @@ export async function prepare(
   const items = stackItems(file, { stack: project.name }, remarks);
   checkNameLengths(items, project.name, remarks);
   await checkHeldPorts(deps, { items, deployTarget }, remarks);
+  if (deps.only === undefined) checkCopies(project, Object.keys(file.services), deployTarget, remarks);
   checkLeader(project, file, deployTarget.nodes, remarks);
   if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
   const data = await findData(deps, project, deployTarget, folders, remarks);

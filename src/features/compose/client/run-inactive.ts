@@ -14,13 +14,11 @@ import { NEVER, newId, refusal } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { readPreview } from '../../previews/client/previews.js';
 import { assignClaim } from '../../deployments/client/submit.js';
-import { withCopied } from '../model/builds.js';
 import { withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
 import { ComposeCli, type ProjectFlags } from './compose-cli.js';
 import type { ComposeDeps } from './deps.js';
 import { ImageFinder } from './image-finder.js';
-import { canCopy } from './image-sources.js';
 import { buildImages, deliverableOf, deliverImages, namesOf } from './images.js';
 import { claimsByNode } from './node-data.js';
 import { prepare } from './prepare.js';
@@ -73,17 +71,9 @@ export async function openInactive(
   const deps = { ...toolchain, compose, only: name, isPreview: (await readPreview(connection, stack)) !== undefined };
   const first = await prepare(deps);
   if (first.conflict !== undefined) throw refusal(first.conflict);
-  // The image is copied to the nodes if possible, and not pushed, because this command shows no plan that would
-  // announce a push.
-  const copied = canCopy(deps, first.deployTarget) ? [swarmName(name)] : [];
-  const source = {
-    ...first,
-    intermediate: withCopied(first.intermediate, copied),
-    project: withCopied(first.project, copied),
-  };
   await using cleanUp = new AsyncDisposableStack();
-  const built = await buildImages(deps, source, cleanUp);
-  const prepared = built.size > 0 ? await prepare(deps, source, built) : first;
+  const built = await buildImages(deps, first, cleanUp);
+  const prepared = built.size > 0 ? await prepare(deps, first, built) : first;
   const { deployTarget, directories } = prepared;
   const images = namesOf(built);
   const finder = new ImageFinder(deps, prepared, { built: images, isPlan: false });

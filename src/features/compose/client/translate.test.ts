@@ -178,7 +178,7 @@ it('escapes what YAML would take for the end of a line', () => {
   expect(translated({ web: { user: 'a\u0085b' } }).text).toContain('"a\\u0085b"');
 });
 
-it('builds once for services that share a build or its name, and pushes only to a named registry', () => {
+it('builds once for services that share a build or its name, and names each image for a copy', () => {
   const build = { context: '/srv/shop' };
   const images = localImagesOf(
     projectOf({
@@ -194,7 +194,7 @@ it('builds once for services that share a build or its name, and pushes only to 
   expect(images.map(({ builder, repository, users }) => [builder, repository, users.length])).toEqual([
     ['a', 'swarmkit.invalid/shop-a', 2],
     ['c', 'swarmkit.invalid/me/app', 2],
-    ['e', 'hub.example:5000/app', 1],
+    ['e', 'swarmkit.invalid/hub.example.5000/app', 1],
     [undefined, 'swarmkit.invalid/mine', 1],
   ]);
 });

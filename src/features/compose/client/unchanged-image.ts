@@ -11,13 +11,14 @@ import {
 import { isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import { findImage } from '../../images/client/push.js';
+import { registryAnswer } from '../../images/client/registry.js';
 import type { BuiltImage, BuiltImages, LocalImage } from '../model/builds.js';
 import { inputPartsLabel } from '../model/input-parts.js';
 import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
 import { mapValues, type Named, type NamedService, type Project } from '../model/project.js';
 import type { StackFile } from '../model/stack-file.js';
 import type { ProjectDeps } from './compose-cli.js';
-import { isInRegistry } from './image-sources.js';
+import { isFoundByDocker } from './image-sources.js';
 
 /**
  * Returns the image that the stack already runs, if it was built from the same inputs, and nodes can still get it.
@@ -79,15 +80,14 @@ function recordedInputs(service: Service | undefined): string | undefined {
   return service?.spec?.annotations?.labels[INPUTS_LABEL];
 }
 
-/** Whether nodes can still get an image that the engine that builds lacks, from a registry or from a manager. */
+/**
+ * Whether nodes can certainly still get an image that the engine that builds lacks, from a registry or from a manager.
+ * In doubt the new build is deployed, which has the same inputs.
+ */
 async function isSupplied(deps: ProjectDeps, name: string, deployTarget: DeployTarget): Promise<boolean> {
-  const { connection, docker, isAdmin } = deps;
-  if (!isSwarmImage(name)) {
-    if (await isInRegistry(deps, name)) return true;
-    // The docker command is asked too, because it may have a registry login that the swarm lacks.
-    const { code } = await docker.run(['buildx', 'imagetools', 'inspect', '--raw', name], {}, connection.signal);
-    return code === 0;
-  }
+  const { connection, engine, isAdmin } = deps;
+  if (!isSwarmImage(name))
+    return (await registryAnswer(connection, engine, name)).kind === 'found' || isFoundByDocker(deps, name);
   // An admin builds on the manager's engine, so it is already known that the manager lacks the image. Other users may
   // not look into that engine, and rely on what the swarm reports.
   if (isAdmin) return false;

@@ -194,24 +194,21 @@ function localNameOf({ name, service, project }: NamedService): string {
   return (service.image ?? `${project.name}-${name}`.toLowerCase()).replace(/:latest$/, '');
 }
 
-/** Marks the builds of these services to be copied to the nodes instead of pushed. */
-export function withCopied(project: Project, names: readonly string[]): Project {
-  const services = mapValues(project.services, (service, name) =>
-    service.build !== undefined && names.includes(name)
-      ? { ...service, build: { ...service.build, isCopied: true as const } }
-      : service,
+/** Marks all builds to be pushed, if their names have a registry. */
+export function withPushed(project: Project): Project {
+  const services = mapValues(project.services, (service) =>
+    service.build === undefined ? service : { ...service, build: { ...service.build, isPushed: true as const } },
   );
   return { ...project, services };
 }
 
 /**
  * The name, without a tag, under which the swarm runs an image from this machine. Only a name with an explicit registry
- * is pushed, so shop/web is not published on Docker Hub. Other images are copied, and get the domain
- * `swarmkit.invalid`. If a copied image names a registry, that registry becomes a part of the path, by which later
- * deployments recognise the copy.
+ * can be pushed, so shop/web is not published on Docker Hub. Other images are copied, and get the domain
+ * `swarmkit.invalid`. If a copied image names a registry, that registry becomes a part of the path.
  * @param source the service after which the image is named.
  */
-export function repositoryOf(source: NamedService, isCopied = source.service.build?.isCopied === true): string {
+export function repositoryOf(source: NamedService, isPushed = source.service.build?.isPushed === true): string {
   const name = localNameOf(source);
   const { domain, path } = parseImageReference(name);
   const hasRegistry = source.service.build !== undefined && name.startsWith(`${domain}/`);
@@ -220,5 +217,5 @@ export function repositoryOf(source: NamedService, isCopied = source.service.bui
     .toLowerCase()
     .match(/[a-z0-9]+/g)
     ?.join('.');
-  return isCopied ? `${SWARM_IMAGE_DOMAIN}/${folder}/${path}` : `${domain}/${path}`;
+  return isPushed ? `${domain}/${path}` : `${SWARM_IMAGE_DOMAIN}/${folder}/${path}`;
 }

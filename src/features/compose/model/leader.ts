@@ -25,7 +25,7 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
     }
   }
   for (const { users } of localImagesOf(project).filter(({ repository }) => isSwarmImage(repository))) {
-    const remedy = 'upgrade or demote it, or name a registry in image';
+    const remedy = 'upgrade or demote it, or name a registry in image and add --push';
     for (const { name } of users)
       remarks.refuse(`services.${name}.image`, `${cause}, and does not distribute images: ${remedy}`);
   }

@@ -220,7 +220,8 @@ export function constraintsOf(
   const needed =
     architecture ?? (isBuiltForThisMachine(namedService) ? builtArchitecture(namedService, deployTarget) : undefined);
   if (architecture === undefined && needed !== undefined && hasOtherArchitecture(deployTarget, needed)) {
-    const remedy = 'for other nodes, list their platforms under build.platforms, and name a registry in image';
+    const remedy =
+      'for other nodes, list their platforms under build.platforms, name a registry in image, and add --push';
     remarks.note('architecture', `services.${name}`, `runs only on ${engineArchitecture(needed)}`, { remedy });
   }
   constraints.push(
@@ -272,7 +273,7 @@ function copiedArchitecture(
   const getsConstraint = deployed === undefined || earlier !== undefined;
   if (hasOtherArchitecture(deployTarget, architecture)) {
     const [text, remedy] = getsConstraint
-      ? [`runs only on ${architecture}`, 'for other nodes, push the image to a registry and name it there']
+      ? [`runs only on ${architecture}`, 'for other nodes, name a registry in image, and push it there']
       : ['other nodes may be unable to run its image', `add the constraint ${onArchitecture(architecture)}`];
     remarks.note('architecture', `services.${namedService.name}`, text, { remedy });
   }

@@ -32,10 +32,8 @@ export interface ProjectService {
     readonly tags?: readonly string[];
     readonly platforms?: readonly string[];
     readonly additional_contexts?: Named<string>;
-    /**
-     * Not a key of Compose. `withCopied` sets it if the image is copied to the nodes although its name has a registry.
-     */
-    readonly isCopied?: true;
+    /** Not a key of Compose. `withPushed` sets it if the user has asked for a push. */
+    readonly isPushed?: true;
   };
   readonly pull_policy?: string;
   readonly platform?: string;

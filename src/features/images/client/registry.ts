@@ -1,11 +1,12 @@
 import { create, PlatformSchema, type Platform } from '../../../api/index.js';
-import { Code, errorText, isSwarmError } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
+import type { Connection } from '../../connection.js';
 import type { ImageSource } from './image-source.js';
 
 /**
  * The timeout for a registry's answer that a deployment can do without, as in a swarm that cannot reach the registry.
  */
-export const ADVICE_MS = 10_000;
+const ADVICE_MS = 10_000;
 
 export type RegistryAnswer =
   | { readonly kind: 'found'; readonly digest: string; readonly platforms: readonly Platform[] }
@@ -19,8 +20,27 @@ interface Distribution {
   readonly Platforms?: readonly { readonly architecture?: string; readonly os?: string }[] | null;
 }
 
-/** Has an engine ask the image's registry. A manager prefers the swarm's login to `registryAuth`. */
-export async function askRegistry(
+/**
+ * Has an engine ask the image's registry. A manager prefers the swarm's login to `registryAuth`. Only `missing` says
+ * that the registry lacks the image.
+ * @param isNeeded whether to wait for as long as the answer takes.
+ */
+export async function registryAnswer(
+  { clock, signal }: Pick<Connection, 'clock' | 'signal'>,
+  engine: ImageSource,
+  name: string,
+  { registryAuth = '', isNeeded = false } = {},
+): Promise<RegistryAnswer> {
+  const ask = (limited: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, limited);
+  try {
+    return await (isNeeded ? ask(signal) : within(clock, ADVICE_MS, signal, ask));
+  } catch (error) {
+    if (!isSwarmError(error) || signal.aborted) throw error;
+    return failedAnswer(error);
+  }
+}
+
+async function askRegistry(
   engine: ImageSource,
   name: string,
   registryAuth: string,
@@ -33,7 +53,7 @@ export async function askRegistry(
 }
 
 /** The answer for an engine's error, which carries the registry's status. */
-export function failedAnswer(error: unknown): RegistryAnswer {
+function failedAnswer(error: unknown): RegistryAnswer {
   if (isSwarmError(error, Code.NOT_FOUND)) return { kind: 'missing' };
   if (isSwarmError(error, Code.UNAUTHENTICATED) || isSwarmError(error, Code.PERMISSION_DENIED))
     return { kind: 'denied' };
