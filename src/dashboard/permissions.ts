@@ -1,7 +1,14 @@
 import { Code, isSwarmError, SwarmError } from '../base/index.js';
 import type { IncomingRequest } from '../engine-api/index.js';
 import { resultOf, type AuditEvent } from '../features/audit/manager/index.js';
-import { guardedControl, needsRole, type Guard, type ManagerUsers } from '../features/users/manager/index.js';
+import {
+  guardedControl,
+  guardedLogs,
+  guardedSearches,
+  needsRole,
+  type Guard,
+  type ManagerUsers,
+} from '../features/users/manager/index.js';
 import type { LoginSession } from './access.js';
 import { callOf } from './manager.js';
 import type { MaskedManager } from './mask.js';
@@ -46,6 +53,13 @@ export async function allowAction(
     ...manager,
     unmasked: (work) => manager.unmasked((real) => work({ ...real, control: { ...real.control, ...changes } })),
   };
+}
+
+/** Returns the manager through which the session reads logs. */
+export function withOwnLogs(requestContext: RequestContext, manager: MaskedManager): MaskedManager {
+  const guard = guardOf(requestContext);
+  if (guard === undefined) return manager;
+  return { ...manager, logs: guardedLogs(manager.logs, guard), storedLogs: guardedSearches(manager.storedLogs, guard) };
 }
 
 /** Opens a terminal if the task is within the session's rights. The route must ask for the right `exec`. */

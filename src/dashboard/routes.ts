@@ -21,7 +21,7 @@ import type { Action, PathsDetail } from './model/details.js';
 import type { Right } from './model/roles.js';
 import type { Viewer } from './model/rows.js';
 import { configRows, secretRows } from './payloads.js';
-import { allowAction, audited, auditRefusal, type RequestContext } from './permissions.js';
+import { allowAction, audited, auditRefusal, withOwnLogs, type RequestContext } from './permissions.js';
 import { networksDetail, serviceDetail, taskDetail } from './questions.js';
 import { stackRequests } from './requests.js';
 import { stackRows } from './stacks.js';
@@ -140,12 +140,14 @@ async function uses({ request: { headers, query, signal }, usage }: Asked): Prom
   return json(await usage.read({ ...(node && { node }), ...(service && { service }) }, signal));
 }
 
-function logs({ request: { query, signal }, manager }: Asked): HttpResponse {
-  return events(logEvents(manager(), parseLogQuery(query), signal));
+function logs(asked: Asked): HttpResponse {
+  const { query, signal } = asked.request;
+  return events(logEvents(withOwnLogs(asked, asked.manager()), parseLogQuery(query), signal));
 }
 
-async function foundLogs({ request: { query, signal }, manager, clock }: Asked): Promise<HttpResponse> {
-  return json(await searchLogs(manager(), query, clock, signal));
+async function foundLogs(asked: Asked): Promise<HttpResponse> {
+  const { query, signal } = asked.request;
+  return json(await searchLogs(withOwnLogs(asked, asked.manager()), query, asked.clock, signal));
 }
 
 function logout({ session }: Asked): HttpResponse {

@@ -123,7 +123,8 @@ describe('the control connection', () => {
       'Check CheckService ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
         `ListConfigs ListCopies ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
-        'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory SearchLogs SubscribeLogs',
+        'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory ' +
+        `${role === 'view' ? 'SearchLogs ' : ''}SubscribeLogs`,
     );
     // Only the labels of services, which proxies need.
     const markers = textOf([...answers.values()]).match(/MARKER[\w-]*/g);

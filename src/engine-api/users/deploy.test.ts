@@ -335,6 +335,22 @@ test('a one-off command is in the stack of its service, and has no more rights',
   expect(await run('shop_web', 'shop_web-run-1', BIND)).toEqual(refusal('a bind mount'));
 });
 
+test("the Engine API and the dashboard refuse the role deploy another stack's logs", async () => {
+  await using world = await UserWorld.start();
+  await world.make('services', spec());
+  const blog = await world.make('services', spec({}, {}, { Name: 'blog_web', Labels: inStack('blog') }));
+  await world.runTask('blog_web');
+  const cookie = await world.logIn('deploy');
+  const refused = 'user update deploy --stack-add blog';
+  for (const route of ['GET /services/blog_web/logs?stdout=1', 'GET /tasks/blog_web-task/logs?stdout=1']) {
+    expect((await world.ask('deploy', route)).text).toContain(refused);
+    expect((await world.ask('view', route)).text).toContain('hello');
+  }
+  expect((await world.ask('deploy', 'GET /services/shop_web/logs?stdout=1')).text).toContain('hello');
+  for (const route of [`GET /logs?service=${blog}`, 'GET /logs/search?stack=blog', 'GET /logs/search?service=blog_web'])
+    expect((await world.visit(route, cookie)).text).toContain(refused);
+});
+
 test('a follower that lags behind judges by the objects of the leader', async () => {
   await using world = await UserWorld.start();
   const id = await world.make('services', spec());

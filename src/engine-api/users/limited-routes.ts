@@ -37,7 +37,7 @@ export function limitedRoutes(whole: RouteContext, events: EventLog, pass: Pass)
     const role = roleOfRoute(nameOf(route));
     const handle = WITH_MACHINE.includes(name) ? route.handler : onlyInSwarm(handlers.get(name), pass);
     const entersTask = role === 'deploy' && route.path.startsWith('/containers/');
-    const hint = ASKED_BY_LOGS.includes(name) ? '; every role may read logs with docker service logs SERVICE' : '';
+    const hint = ASKED_BY_LOGS.includes(name) ? '; to read logs, use docker service logs SERVICE' : '';
     const handler: HttpHandler = async (request) => {
       if (role === 'admin' || !hasRole(pass.user, role)) {
         const message = needsRole(pass.user, nameOf(request), role).message + hint;

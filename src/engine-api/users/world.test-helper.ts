@@ -173,7 +173,10 @@ export class UserWorld extends ServedSwarm {
       this.reached.push('agent');
       return ReadableStream.from([{ part: { case: 'ready', value: { answer: '{}' } } } as const]);
     };
-    const logs = bindService(Logs, { subscribeLogs: () => ReadableStream.from([{ messages: [line] }]) });
+    const logs = bindService(Logs, {
+      subscribeLogs: ({ selector }) =>
+        ReadableStream.from([{ messages: [{ ...line, context: { serviceId: selector?.serviceIds[0] ?? '' } }] }]),
+    });
     return new LocalChannel([logs, bindService(Tunnels, { open })], () => undefined);
   }
 }

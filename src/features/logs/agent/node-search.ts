@@ -63,9 +63,9 @@ export class NodeSearch {
 
   /** Yields the search's answer. The first page has no lines, only the names of the services that have stored lines. */
   async *pages(): AsyncGenerator<LogPage, void, undefined> {
-    const { stack, services } = this.search;
+    const { stack, services, onlyStacks } = this.search;
     const taskIds = this.localTasks.map(({ task }) => task.id);
-    const { replicas, extents, lastBlock } = await this.store.contents({ stack, services }, taskIds);
+    const { replicas, extents, lastBlock } = await this.store.contents({ stack, services, onlyStacks }, taskIds);
     yield create(LogPageSchema, { services: [...new Set(replicas.map(({ service }) => service))] });
     const stored = replicas.map((replica) => this.#fromStore(replica, lastBlock));
     const unstored = this.localTasks.map((local) => this.#fromContainer(local, extents.get(local.task.id)));

@@ -13,7 +13,7 @@ import { Tail } from './tail.js';
 /** The largest tail that a request can hold. */
 const TAIL_MAX = 2 ** 32 - 1;
 
-const OLDER_MANAGER = 'the logs of removed containers are missing, because a manager runs stock Docker';
+const STOCK_MANAGER = 'the logs of removed containers are missing, because a manager runs stock Docker';
 
 /**
  * Reads the history of a query: the matching lines that nodes have stored, merged with those that only containers have.
@@ -79,7 +79,7 @@ export class SearchedHistory {
     const first = (await pages.next().catch(unlessUnknown))?.value;
     stored.check?.(first?.services ?? []);
     if (first !== undefined) return [this.#linesOf(pages), this.#fromContainers({ taskIds: first.liveTaskIds })];
-    if (isNarrowed(this.query)) await this.report({ kind: 'gap', text: OLDER_MANAGER });
+    if (isNarrowed(this.query)) await this.report({ kind: 'gap', text: STOCK_MANAGER });
     return [this.#fromContainers(selector)];
   }
 

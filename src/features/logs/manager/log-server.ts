@@ -23,8 +23,8 @@ import {
 } from '../../../base/index.js';
 import type { AgentRequests } from '../../../manager/agent-requests/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { runsOf } from '../../../specs/job-kinds.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { by, runReconciler, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { keepLogsText, logLimits } from '../model/limits.js';
 import type { IsRestricted } from '../model/origin.js';
@@ -149,9 +149,9 @@ export class LogServer implements Component {
   /** Why a search may find less than the user expects. */
   *#caveats(tx: ReadTransaction, search: LogSearch): Generator<string> {
     if (!isNarrowed(search)) return;
-    const older = tx.find('node', by.all()).filter((node) => node.description?.engine && !hasAbility(node, SINCE_0_13));
-    if (older.length > 0)
-      yield `the logs of removed containers are missing on ${listOf(older.map(nodeName).sort())}: stock Docker and an older swarmd store none`;
+    const stock = tx.find('node', by.all()).filter(isStock);
+    if (stock.length > 0)
+      yield `the logs of removed containers are missing on ${listOf(stock.map(nodeName).sort())}: stock Docker stores none`;
     const spec = tx.find('cluster', by.all())[0]?.spec;
     const oldestMs = this.deps.clock.nowMs() - logLimits(spec).keepMs - AGE_TOLERANCE_MS;
     const earliestAskedMs = search.sinceMs ?? search.untilMs ?? Infinity;

@@ -20,7 +20,7 @@ import {
   type Timer,
 } from '../../../base/index.js';
 import type { AgentRequests, Listener } from '../../../manager/agent-requests/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 
 /** How long to wait for a node that has no session with this leader yet, as after an election. */
 const SESSION_WAIT = { periodMs: 100, timeoutMs: 5_000 };
@@ -76,13 +76,13 @@ export class NodeRequests {
   }
 
   /**
-   * Whether the node stores logs, which stock Docker and older releases do not. Waits for the session of a node that
+   * Whether the node stores logs, which stock Docker does not. Waits for the session of a node that
    * should, and throws if the node is down or does not connect.
    */
   async #storesLogs(node: Node, signal: AbortSignal): Promise<boolean> {
     const { agents, clock } = this.deps;
     const logListener = () => agents.listener(node.id, 'storesLogs');
-    if (logListener() === undefined && !hasAbility(node, SINCE_0_13)) return false;
+    if (logListener() === undefined && !runsSwarmd(node)) return false;
     if (isDown(node)) throw failure(node, 'is down');
     // A node without a log store still listens for inventory requests. That shows that it is connected, and ends the
     // wait.

@@ -30,6 +30,8 @@ export interface TaskOrigin extends Replica {
 export interface LogScope {
   readonly stack: string;
   readonly services: readonly string[];
+  /** If any are given, nothing outside these stacks is covered. */
+  readonly onlyStacks?: readonly string[];
 }
 
 /** Encoded lines of one task, with their earliest and latest time. See `block.ts`. */
@@ -105,5 +107,7 @@ export interface LogStore {
 }
 
 export function isInScope(scope: LogScope, { stack, service }: Replica): boolean {
+  const { onlyStacks = [] } = scope;
+  if (onlyStacks.length > 0 && !onlyStacks.includes(stack)) return false;
   return (stack !== '' && stack === scope.stack) || scope.services.includes(service);
 }

@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { createClient } from '../../../rpc/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
@@ -47,8 +47,8 @@ class PreviewRemoval {
     await this.#removal.removeServices();
     await this.#forgetRecords();
     await this.#removal.removeOtherObjects();
-    // Older nodes never get tasks of previews.
-    const nodes = this.#removal.list((tx) => tx.find('node', by.all())).filter((node) => hasAbility(node, SINCE_0_13));
+    // Stock nodes never get tasks of previews.
+    const nodes = this.#removal.list((tx) => tx.find('node', by.all())).filter(runsSwarmd);
     problems.push(...nodes.filter(isDown).map((node) => `node ${nodeName(node)} is down`));
     await this.#removeVolumes(nodes);
     await this.#removeLogsAndImages(nodes);

@@ -22,16 +22,13 @@ import {
   UpdateServiceRequestSchema,
   type Annotations,
   type Explain,
-  type LogMessage,
-  type Logs,
   type Network,
   type Service,
   type Task,
   type UserAccess,
 } from '../../../api/index.js';
-import { Code, isSwarmError, relay } from '../../../base/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
 import type { CallOptions, RpcClient } from '../../../rpc/index.js';
-import { usesSwarmKeys } from '../../backups/model/index.js';
 import { writtenBy } from '../../backups/model/job-author.js';
 import type { Guard } from './guard.js';
 import { hiddenCluster, hiddenNode, hiddenOnce, hiddenService, hiddenTask } from './hidden-from-users.js';
@@ -200,40 +197,6 @@ async function allowedChange(
   );
   const old = guard.swarm.store.view((tx) => tx.get('service', serviceId));
   return { serviceId, spec: writtenBy(guard.user.name, spec, old?.spec), rollback };
-}
-
-/**
- * Filters logs for a user. The attributes of other stacks' lines are dropped, because log drivers put variables there.
- * Jobs that read the swarm's repository are hidden, because they print the snapshots of all stacks. Unknown services
- * are hidden too, because such a job may be removed while its lines are in transit.
- */
-export function guardedLogs(logs: RpcClient<typeof Logs>, guard: Guard): RpcClient<typeof Logs> {
-  const isOpen = (id: string): boolean => {
-    const service = guard.swarm.store.view((tx) => tx.get('service', id));
-    return service !== undefined && (!usesSwarmKeys(service.spec?.task) || guard.owns(service.spec?.annotations));
-  };
-  return {
-    subscribeLogs: (request, options) => {
-      const open = new Set(['', ...(request.selector?.serviceIds?.filter(isOpen) ?? [])]);
-      const isShown = ({ context }: LogMessage): boolean => {
-        const id = context?.serviceId ?? '';
-        return open.has(id) || (isOpen(id) && Boolean(open.add(id)));
-      };
-      return relay({
-        open: () => logs.subscribeLogs(request, options),
-        pass: (reply) => ({
-          ...reply,
-          messages: reply.messages
-            .filter(isShown)
-            .map((line) =>
-              line.attrs.length === 0 || guard.ownsService(line.context?.serviceId ?? '')
-                ? line
-                : { ...line, attrs: [] },
-            ),
-        }),
-      });
-    },
-  };
 }
 
 /** Opens tunnels only into the user's own tasks. */

@@ -30,11 +30,12 @@ import {
 } from '../../../rpc/index.js';
 import { actionOf } from '../../audit/manager/index.js';
 import type { Guard } from './guard.js';
-import { guardedControl, guardedExplain, guardedLogs, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
+import { guardedControl, guardedExplain, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
 import { guardedDeployments, withUserName, type PlanRefused } from './guarded-deployments.js';
 import { guardedFolders } from './guarded-folders.js';
 import { guardedImages } from './guarded-images.js';
 import { guardedInventory } from './guarded-inventory.js';
+import { guardedLogs, guardedSearches } from './guarded-logs.js';
 import { guardedVariables } from './guarded-variables.js';
 import { withHiddenLogins } from './hidden-logins.js';
 import type { Pass } from './passes.js';
@@ -57,8 +58,7 @@ export function guardedServices(
   const allowed = new Map([
     entry(Control, () => withHiddenLogins(guardedControl(guard), guard)),
     entry(Logs, (all) => guardedLogs(all, guard)),
-    // Searches already omit everything that `guardedLogs` would hide from any user.
-    entry(StoredLogs, ({ searchLogs }) => ({ searchLogs })),
+    entry(StoredLogs, (all) => guardedSearches(all, guard)),
     entry(Tunnels, (all) => guardedTunnels(all, guard)),
     entry(Explain, (all) => guardedExplain(all, guard)),
     entry(Deployments, (all) => guardedDeployments(all, guard, planRefused)),

@@ -1,5 +1,6 @@
 export { Guard } from './guard.js';
-export { guardedChecks, guardedControl, guardedLogs, guardedTunnels, refusingClient } from './guarded-clients.js';
+export { guardedChecks, guardedControl, guardedTunnels, refusingClient } from './guarded-clients.js';
+export { guardedLogs, guardedSearches } from './guarded-logs.js';
 export { judgeEntry } from './judge-entry.js';
 export { ManagerUsers, type ControlClient, type ManagerUsersDeps } from './manager-users.js';
 export type { Pass } from './passes.js';

@@ -177,7 +177,7 @@ export class ManagerUsers implements Component {
     });
   }
 
-  /** A client of the Control service. It is SwarmKit's own API, so it works with stock and older leaders too. */
+  /** A client of the Control service. It is SwarmKit's own API, so it works with stock leaders too. */
   #control(): RpcClient<typeof Control> {
     return createClient(Control, this.#deps.connect());
   }
