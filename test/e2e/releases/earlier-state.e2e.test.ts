@@ -291,7 +291,7 @@ const OLD_COPIES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     'attic_lost on w3': 'OWN_WRITES RESTORE',
     'attic_moved on m1': 'CONTAINED MOVE',
     'attic_replaced on w2': 'CONTAINED MOVE',
-    'attic_replaced.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
+    'attic_replaced.swarmkit-old on m1': 'UNKNOWN MOVE',
     'attic_restored.swarmkit-old on m1': 'OWN_WRITES RESTORE',
     'board-web-1.swarmkit-old on m1': 'UNKNOWN SET_ASIDE',
     group_spread: 'OWN_WRITES SCALING',
