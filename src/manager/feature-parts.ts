@@ -259,6 +259,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
         new DnsOrders({
           ...baseOf('certificates'),
           crypto: deps.crypto,
+          web: deps.outsideWeb ?? NO_WEB,
           nodeId: security.peer.nodeId,
           connectLogs: () => createClient(Logs, connect()),
         }),

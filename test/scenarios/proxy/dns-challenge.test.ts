@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { assert, expect, it } from 'vitest';
 
 import { Control, Logs, Operator, Tunnels } from '../../../src/api/index.js';
-import { Code, NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
+import { Code, DAY_MS, NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
 import { x509 } from '../../../src/ca/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { stateFingerprint } from '../../../src/features/backups/manager/state-plan.js';
@@ -11,7 +11,7 @@ import { writeBackup } from '../../../src/features/operator/manager/index.js';
 import { DNS_RECORDS, LEGO_SCRIPTS } from '../../../src/features/proxy/model/certificates.js';
 import { restore } from '../../../src/node/restore.js';
 import { createClient, openTask, type RpcChannel } from '../../../src/rpc/index.js';
-import { signCertificate } from '../../../src/sim/acme-ca.test-helper.js';
+import { signCertificate, SimAcmeCa } from '../../../src/sim/acme-ca.test-helper.js';
 import { SIM_AEAD } from '../../../src/sim/aead.js';
 import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
@@ -67,13 +67,13 @@ async function begin(managers: number) {
     expect(code, err).toBe(0);
     await cluster.step(5_000);
   };
-  const issue = async () => {
+  const issue = async (lifeMs = 600_000, issuer?: Awaited<ReturnType<typeof signCertificate>>) => {
     const secret = cluster.view((tx) => tx.find('secret', by.all()).find(LEGO_SCRIPTS.holds));
     assert(secret);
     const { publicKey } = new x509.Pkcs10CertificateRequest(
       /-+BEGIN CERTIFICATE REQUEST[^']+/.exec(secretText(secret))?.[0] ?? '',
     );
-    const life = { fromMs: cluster.clock.nowMs(), untilMs: cluster.clock.nowMs() + 600_000 };
+    const life = { fromMs: cluster.clock.nowMs(), untilMs: cluster.clock.nowMs() + lifeMs, ...(issuer && { issuer }) };
     logs[0] = (await signCertificate('lego', { ...life, names: [WILDCARD], publicKey })).pem;
   };
   const certificate = () => cluster.view((tx) => DNS_RECORDS.get(tx, WILDCARD))?.ordered?.certificate;
@@ -140,6 +140,24 @@ it('backs a certificate up, renews it in time, and ends the job of a removed one
   expect(leftovers()).toEqual([]);
 });
 
+it('renews early if the CA asks for that, as before a revocation', async () => {
+  const { cluster, started, order, issue } = await begin(1);
+  const ca = new SimAcmeCa('ca.test', cluster.web.internet, cluster.clock);
+  const nowMs = cluster.clock.nowMs();
+  await order('lego');
+  await issue(90 * DAY_MS, await signCertificate('root', { fromMs: nowMs, untilMs: nowMs + 90 * DAY_MS }));
+  await cluster.step(45_000);
+  const record = cluster.view((tx) => DNS_RECORDS.get(tx, WILDCARD));
+  assert(record?.ordered);
+  ca.windows = new Map([[record.ordered.renewalId, [nowMs, nowMs + 1]]]);
+  // The first question to the CA is hours away.
+  const ordered = { ...record.ordered, askAtMs: cluster.clock.nowMs() + 60_000 };
+  await cluster.wait(cluster.store.update((tx) => DNS_RECORDS.put(tx, cluster.random, { ...record, ordered })));
+  await cluster.step(50_000);
+  expect(started.size).toBe(1);
+  await cluster.until(() => started.size === 2, 30_000, 'another job runs');
+});
+
 it('restores the certificate from a backup, and repeats the renewal that was open', async () => {
   const { cluster, run, started, order, issue, certificate, leftovers } = await begin(1);
   await order('lego');
@@ -183,10 +201,8 @@ it("keeps the job's keys, log and container from the role deploy", async () => {
     const replies = createClient(Logs, channel).subscribeLogs({ selector: { taskIds: [task.id] }, options: {} }, CALL);
     return (await cluster.wait(Array.fromAsync(replies))).flatMap(({ messages }) => messages).length;
   };
-  expect([
-    await linesAt(cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET)),
-    await linesAt(ci),
-  ]).toEqual([1, 0]);
+  expect(await linesAt(cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET))).toBe(1);
+  await expect(linesAt(ci)).rejects.toMatchObject({ code: Code.PERMISSION_DENIED });
   const exec = openTask(createClient(Tunnels, ci), task.id, { case: 'exec', value: { command: ['true'] } }, NEVER);
   await expect(cluster.wait(exec)).rejects.toMatchObject({ code: Code.PERMISSION_DENIED });
   const control = createClient(Control, ci);

@@ -14,7 +14,6 @@ import {
   MINUTE_MS,
   noteFailure,
   orAborted,
-  reportBug,
   sleep,
   WakeUp,
   type Component,
@@ -30,7 +29,6 @@ import { enabledProxy, hasHostLabel, PROXY_KIND } from '../model/index.js';
 import { AcmeClient, AcmeError, thumbprintOf, type AcmeDeps } from './acme-client.js';
 import { issuedFor } from './certificate-files.js';
 import {
-  afterRenewalInfo,
   afterFailure,
   afterIssue,
   afterOrder,
@@ -44,6 +42,7 @@ import {
   withOwner,
 } from './certificate-rules.js';
 import { probeHost } from './host-probe.js';
+import { askAtMs, askForRenewal } from './renewal-info.js';
 import { nextChangeMs, routedHostsOf, type RoutedHost } from './served-certificates.js';
 
 /**
@@ -305,19 +304,9 @@ export class CertificateKeeper implements Component {
   }
 
   async #fetchRenewalInfo(name: string, { settings, client }: OrderContext, signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#deps;
-    const { ordered } = this.#recordOf(name);
-    if (ordered?.directory !== settings.acmeDirectory || ordered.renewalId === '' || ordered.askAtMs > clock.nowMs())
-      return;
-    // If the CA does not answer, the time of the renewal stays as it is.
-    const window = await client
-      .renewalWindow(ordered.renewalId, signal)
-      .catch((error: unknown) => reportBug(this.#deps.log, error));
-    const change = (record: HostRecord): HostRecord => ({
-      ...record,
-      ordered: record.ordered && afterRenewalInfo(record.ordered, window, random.float(), clock.nowMs()),
-    });
-    await this.#updateRecord(name, change, signal);
+    const record = this.#recordOf(name);
+    if (askAtMs(record, settings) > this.#deps.clock.nowMs()) return;
+    await this.#updateRecord(name, await askForRenewal(client, record, this.#deps, signal), signal);
   }
 
   async #createAccount(signal: AbortSignal): Promise<AcmeAccount> {

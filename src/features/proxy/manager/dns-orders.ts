@@ -7,6 +7,7 @@ import {
   LogStream,
   taskState,
   TaskState,
+  type AcmeAccount,
   type AcmeOrder,
   type HostRecord,
   type Logs,
@@ -14,7 +15,7 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { MINUTE_MS, newId, orAborted, reportBug, sleep, type Component, type FeatureLog } from '../../../base/index.js';
-import { createCsrFor, generateKey, keyPem, parsePrivateKey, pemText, type WebCrypto } from '../../../ca/index.js';
+import { createCsrFor, generateKey, keyPem, parsePrivateKey, pemText } from '../../../ca/index.js';
 import type { RpcClient } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import {
@@ -29,10 +30,11 @@ import { createJob, endedTask, jobNode, type LeaderJobDeps } from '../../jobs/ma
 import { logOf, whyNotComplete } from '../../jobs/model/single-run.js';
 import { ACCOUNTS, DNS_RECORDS, LEGO_SCRIPT_PREFIX, LEGO_SCRIPTS } from '../model/certificates.js';
 import { enabledProxy, PROXY_KIND } from '../model/index.js';
-import { AcmeError } from './acme-client.js';
+import { AcmeClient, AcmeError, type AcmeDeps } from './acme-client.js';
 import { issuedFor } from './certificate-files.js';
 import { afterFailure, afterIssue, afterOrder, orderAtMs } from './certificate-rules.js';
 import { legoFailure, legoScript, legoTask } from './lego.js';
+import { askAtMs, askForRenewal } from './renewal-info.js';
 
 const JOB_NAME = 'swarmkit-lego';
 /** The timeout of a job. lego waits up to an hour for its slowest providers. */
@@ -43,9 +45,8 @@ const WAIT_MS_MAX = 5 * MINUTE_MS;
 /** The waits before each attempt to read a job's log. After an election, its node must first connect again. */
 const LOG_WAITS_MS = [0, 1_000, 4_000, 10_000, 15_000, 30_000];
 
-interface DnsOrderDeps extends LeaderJobDeps {
+interface DnsOrderDeps extends LeaderJobDeps, AcmeDeps {
   readonly log: FeatureLog;
-  readonly crypto: WebCrypto;
   /** The leader's own node, which runs the jobs if it can. */
   readonly nodeId: string;
   readonly connectLogs: () => RpcClient<typeof Logs>;
@@ -89,11 +90,20 @@ export class DnsOrders implements Component {
     const account = store.view((tx) => ACCOUNTS.get(tx, ''));
     const nowMs = clock.nowMs();
     if (!settings?.acmeDirectory || account === undefined) return undefined;
-    const waitMs = (record: HostRecord): number => orderAtMs(record, account, settings, nowMs) - nowMs;
+    const orderInMs = (record: HostRecord): number => orderAtMs(record, account, settings, nowMs) - nowMs;
+    const waitMs = (record: HostRecord): number => Math.min(orderInMs(record), askAtMs(record, settings) - nowMs);
     const [next] = records.sort((a, b) => waitMs(a) - waitMs(b));
     if (next === undefined) return undefined;
-    if (waitMs(next) <= 0) await this.#startJob(next, settings, signal);
+    if (orderInMs(next) <= 0) await this.#startJob(next, settings, signal);
+    else if (waitMs(next) <= 0) await this.#fetchRenewalInfo(next, settings, account, signal);
     return clock.monotonicMs() + Math.min(Math.max(waitMs(next), POLL_MS), WAIT_MS_MAX);
+  }
+
+  async #fetchRenewalInfo(record: HostRecord, settings: ProxySettings, account: AcmeAccount, signal: AbortSignal) {
+    const { acmeDirectory: directory, acmeRoot: roots, email } = settings;
+    const client = new AcmeClient({ directory, roots, email, keyPem: account.keyPem }, this.deps);
+    const change = await askForRenewal(client, record, this.deps, signal);
+    await this.#updateRecord(record, () => change(record), signal);
   }
 
   async #startJob(record: HostRecord, settings: ProxySettings, signal: AbortSignal): Promise<void> {
