@@ -1,14 +1,14 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-import { isLoopbackHost, type Disk, type Logger } from '../base/index.js';
+import type { Disk } from '../base/index.js';
 import { readCertificates, readKeyPair, type NamedFile } from '../ca/tls-files.js';
 import { hostGroup, type EngineTls, type HttpAccess, type HttpAddress, type ServerTls } from '../platform/index.js';
 
 /** Members of this group may use Docker's socket. */
 const DEFAULT_GROUP = 'docker';
 
-/** Flags that restrict access to the Engine API, named as in dockerd. */
+/** Flags that restrict access to the Engine API. Those for TLS are named as in dockerd. */
 export interface AccessFlags {
   readonly engineApiGroup?: string;
   readonly tls?: boolean;
@@ -16,6 +16,8 @@ export interface AccessFlags {
   readonly tlscacert?: string;
   readonly tlscert?: string;
   readonly tlskey?: string;
+  /** Lets everybody use a TCP address that other machines can reach. */
+  readonly unauthenticated?: boolean;
 }
 
 /** Directory with the TLS files for the engine, in the layout of `DOCKER_CERT_PATH`. */
@@ -30,24 +32,14 @@ interface Deps {
   readonly environment: Environment;
 }
 
-/** Access rules for the Engine API at this address. Logs a warning if everybody has access. */
-export async function engineAccess(
-  flags: AccessFlags,
-  address: HttpAddress,
-  deps: Deps & { readonly log: Logger },
-): Promise<HttpAccess> {
+/** Access rules for the Engine API at this address. */
+export async function engineAccess(flags: AccessFlags, address: HttpAddress, deps: Deps): Promise<HttpAccess> {
   if (address.kind === 'unix') {
     const group = groupOf(flags.engineApiGroup);
     return group === undefined ? {} : { group };
   }
   const tls = await serverTls(flags, deps);
-  if (address.kind === 'tcp' && tls?.ca === undefined && !isLoopbackHost(address.host)) {
-    deps.log.warn(
-      { 'engine.api': `tcp://${address.host}:${address.port}` },
-      'whoever reaches the Engine API has root privileges on every node: add --tlsverify, or listen on unix:// or 127.0.0.1',
-    );
-  }
-  return tls === undefined ? {} : { tls };
+  return { refusesOpenPort: flags.unauthenticated !== true, ...(tls && { tls }) };
 }
 
 /** Certificates for the connection to an engine at `tcp://`; undefined without TLS. */

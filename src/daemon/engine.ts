@@ -103,7 +103,7 @@ export async function runEngine(
   const answers: Pick<Router, 'handle'> = {
     handle: (request) => (isResumed ? audited.handle(request) : handleAfterStart(request)),
   };
-  const access = await engineAccess(flags, address, { disk, log, environment: process.env });
+  const access = await engineAccess(flags, address, { disk, environment: process.env });
   if (address.kind === 'unix') {
     await disk.makeDirectory(dirname(address.path), 0o755).catch(blameOn(urlName));
   }

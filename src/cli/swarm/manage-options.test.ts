@@ -43,6 +43,7 @@ describe('the options of a manager', () => {
       refreshMaxMs: 60_000,
       failureRetries: 3,
       replication: undefined,
+      isUnauthenticated: false,
       isCorsEnabled: false,
       overcommit: 0.05,
       createRetries: 0,

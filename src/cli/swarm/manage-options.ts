@@ -24,6 +24,7 @@ export interface ManageFlags extends TlsFlags {
   readonly strategy: string;
   readonly filter?: readonly string[];
   readonly host?: readonly string[];
+  readonly unauthenticated?: boolean;
   readonly replication?: boolean;
   readonly replicationTtl: string;
   readonly advertise?: string;
@@ -69,6 +70,7 @@ export interface ManageOptions {
   readonly failureRetries: number;
   /** Set if several managers elect a leader. */
   readonly replication: Replication | undefined;
+  readonly isUnauthenticated: boolean;
   readonly isCorsEnabled: boolean;
   /** Fraction by which containers may request more than the engines have: 0.05 is 5 %. More than -1. */
   readonly overcommit: number;
@@ -127,6 +129,7 @@ export async function readManageOptions(
     ...refresh,
     ...readClusterOptions(keyValues('--cluster-opt', flags.clusterOpt ?? [])),
     replication: readReplication(flags, environment),
+    isUnauthenticated: flags.unauthenticated ?? false,
     isCorsEnabled: flags.apiEnableCors ?? false,
     isRefreshedOnNodeFilter: flags.refreshOnNodeFilter ?? false,
     refreshedNameFilter: flags.containerNameRefreshFilter === '' ? undefined : flags.containerNameRefreshFilter,

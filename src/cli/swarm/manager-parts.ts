@@ -69,6 +69,7 @@ export function createManagerParts(
       version: PRODUCT_VERSION,
       addresses: options.addresses,
       isExperimental,
+      isUnauthenticated: options.isUnauthenticated,
       isCorsEnabled: options.isCorsEnabled,
       isRefreshedOnNodeFilter: options.isRefreshedOnNodeFilter,
       ...(refreshedNameFilter === undefined ? {} : { refreshedNameFilter }),

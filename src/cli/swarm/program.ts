@@ -168,6 +168,7 @@ function addManageFlags(command: Command): void {
     .option('--tlscert <file>', 'certificate of the manager, in PEM')
     .option('--tlskey <file>', 'its private key')
     .option('--tlsverify', 'use TLS, and verify clients and engines')
+    .option('--unauthenticated', 'serve tcp:// beyond loopback without --tlsverify: every client is root')
     .option('--engine-refresh-min-interval <duration>', 'minimum time between refreshes of an engine', '30s')
     .option('--engine-refresh-max-interval <duration>', 'maximum time between refreshes of an engine', '60s')
     .option('--engine-failure-retry <count>', 'consecutive failures before an engine is marked unhealthy', '3')

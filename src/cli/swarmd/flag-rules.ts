@@ -114,7 +114,7 @@ function checkAccess({ engineApi = '' }: DaemonFlags, isGiven: (flag: keyof Daem
   const tls = TLS_FLAGS.find(isGiven);
   if (tls === undefined) return;
   if (!isTcp(engineApi)) throw invalid(`--${tls}: only valid with --engine-api tcp://…`);
-  if (!isGiven('tls') && !isGiven('tlsverify')) throw invalid(`--${tls}: add --tlsverify, or --tls to serve everybody`);
+  if (!isGiven('tls') && !isGiven('tlsverify')) throw invalid(`--${tls}: add --tlsverify, or --tls to check no client`);
 }
 
 /** Whether an address is on the network instead of a local socket. */

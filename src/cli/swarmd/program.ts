@@ -96,6 +96,7 @@ function addListeners(program: Command): void {
     .option('--tlscacert <file>', 'CA of client certificates; default: ca.pem in DOCKER_CERT_PATH or ~/.docker')
     .option('--tlscert <file>', 'certificate of the Engine API; default: cert.pem there')
     .option('--tlskey <file>', 'its key; default: key.pem there')
+    .option('--unauthenticated', 'serve --engine-api tcp:// beyond loopback without --tlsverify: every client is root')
     .option('--default-advertise-addr <address>', 'with --engine-api: address to advertise if init or join gives none');
 }
 

@@ -28,6 +28,8 @@ export interface ClassicServerOptions extends ClassicApiOptions {
    * TLS.
    */
   readonly tls?: EngineTls;
+  /** Whether clients without a certificate are served at addresses that other machines can reach. */
+  readonly isUnauthenticated?: boolean;
   /** Address at which other managers reach this one; absent if it is the only one. */
   readonly advertise?: string;
 }
@@ -89,8 +91,8 @@ export class ClassicServer implements Component {
   }
 
   async #listen(address: HttpAddress): Promise<HttpServer> {
-    const { tls } = this.#options;
-    const access = { isPrivate: true, ...(tls === undefined ? {} : { tls: serverTls(tls) }) };
+    const { tls, isUnauthenticated = false } = this.#options;
+    const access = { isPrivate: true, refusesOpenPort: !isUnauthenticated, ...(tls && { tls: serverTls(tls) }) };
     try {
       return await HttpServer.listen(address, this.#handler, new EngineGateways(tls), access);
     } catch (error) {

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,7 @@ import { NEEDS_OTHER_USERS } from '../../base/needs.test-helper.js';
 import { Code } from '../../base/index.js';
 import type { TlsIdentity } from '../../rpc/index.js';
 import { DockerClient, type EngineTls } from '../docker-client/index.js';
+import type { HttpAccess } from './http-access.js';
 import { HttpServer } from './http-server.js';
 import { TestRoot } from '../rpc/certificates.test-helper.js';
 
@@ -52,6 +54,26 @@ describe('over TLS', () => {
     await expect(ask(proof)).rejects.toMatchObject({ code: Code.UNAVAILABLE });
     await expect(ask({ ...tls, ca: other.pem })).rejects.toMatchObject({ code: Code.UNAVAILABLE });
     await expect(ask()).rejects.toMatchObject({ code: Code.UNAVAILABLE });
+  });
+
+  test('a port that other machines can reach is refused, unless its clients need certificates', async () => {
+    const listen = async (host: string, access: HttpAccess): Promise<void> => {
+      const router = { handle: async () => ({ status: 200 }) };
+      const other = await HttpServer.listen({ kind: 'tcp', host, port: 0 }, router, undefined, access);
+      await other.close();
+    };
+    const remedy = /would be root on all machines: .* add --tlsverify.* add --unauthenticated/;
+    const unchecked = { cert: tls.cert, key: tls.key };
+    await expect(listen('0.0.0.0', { refusesOpenPort: true })).rejects.toThrow(remedy);
+    await expect(listen('0.0.0.0', { refusesOpenPort: true, tls: unchecked })).rejects.toThrow(remedy);
+    await listen('0.0.0.0', { refusesOpenPort: true, tls });
+    for (const host of ['127.0.0.1', 'localhost']) await listen(host, { refusesOpenPort: true });
+  });
+
+  test('the API refuses ciphers without GCM or ChaCha20', async () => {
+    const old = { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-SHA' } as const;
+    const socket = connect({ ...tls, ...old, host: '127.0.0.1', port: server?.port, servername: 'localhost' });
+    await expect(once(socket, 'secureConnect')).rejects.toThrow('handshake failure');
   });
 
   test('a client without a root does not verify the engine', async () => {

@@ -3,6 +3,8 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, type ServerOptions as TlsServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
 
+import { invalid, isLoopbackHost, joinHostPort, type SwarmError } from '../../base/index.js';
+import { TLS_PROTOCOLS } from '../crypto/tls-protocols.js';
 import { peerOn, plainAddress } from './http-peer.js';
 
 /** A client without a valid certificate gets this long to learn why it is refused. */
@@ -20,6 +22,8 @@ export interface HttpAccess {
   readonly group?: number;
   /** Whether only the owner may use a unix socket. */
   readonly isPrivate?: boolean;
+  /** Refuses a TCP address that other machines can reach, unless clients need a certificate there. */
+  readonly refusesOpenPort?: boolean;
   /** Certificate and key for TLS, which is only useful with TCP. */
   readonly tls?: ServerTls | TlsByAddress;
 }
@@ -38,12 +42,27 @@ export interface ServerTls {
  */
 export type TlsByAddress = (localAddress: string) => Promise<ServerTls | undefined>;
 
+/**
+ * Why the server must not serve at the address to which it is bound. That address is judged, and not the written one,
+ * because a host name or an inherited socket may stand for any.
+ */
+export function openPortRefusal(server: Server, { refusesOpenPort, tls }: HttpAccess): SwarmError | undefined {
+  const bound = server.address();
+  const checksClients = typeof tls === 'function' || tls?.ca !== undefined;
+  if (refusesOpenPort !== true || checksClients || bound === null || typeof bound === 'string') return undefined;
+  if (isLoopbackHost(plainAddress(bound.address))) return undefined;
+  return invalid(
+    `whoever reaches ${joinHostPort(bound.address, bound.port)} would be root on all machines: listen on unix:// or ` +
+      '127.0.0.1, or add --tlsverify. If only trusted machines can reach the port, add --unauthenticated',
+  );
+}
+
 /** Creates an HTTPS server with these certificates, or a plain HTTP server without them. */
 export function createHttpServer(options: ServerOptions, tls: HttpAccess['tls'], onRequest: RequestListener): Server {
   if (tls === undefined) return createServer(options, onRequest);
   if (typeof tls === 'function') return createChoosingServer(options, tls, onRequest);
   const isDemanding = tls.ca !== undefined;
-  const access = { ...tls, requestCert: isDemanding, rejectUnauthorized: isDemanding, minVersion: 'TLSv1.2' } as const;
+  const access = { ...tls, requestCert: isDemanding, rejectUnauthorized: isDemanding, ...TLS_PROTOCOLS };
   return createSecureServer({ ...options, ...access }, onRequest);
 }
 
@@ -65,7 +84,7 @@ function createChoosingServer(options: ServerOptions, choose: TlsByAddress, onRe
     socket.on('error', () => socket.destroy());
     const tls = await choose(plainAddress(socket.localAddress));
     if (tls === undefined || !socket.readable) return void socket.destroy();
-    if (tls !== present) server.setSecureContext({ ...tls, minVersion: 'TLSv1.2' });
+    if (tls !== present) server.setSecureContext({ ...tls, ...TLS_PROTOCOLS });
     present = tls;
     for (const handshake of handshakes) handshake.call(server, socket);
   };

@@ -14,7 +14,7 @@ import {
   type Router,
 } from '../../engine-api/index.js';
 import { BACKLOG } from '../sockets/backlog.js';
-import { createHttpServer, openSocket, type HttpAccess } from './http-access.js';
+import { createHttpServer, openPortRefusal, openSocket, type HttpAccess } from './http-access.js';
 import { answerOn, bodyOn, sendUpgraded } from './http-upgrade.js';
 import { peerOn } from './http-peer.js';
 import { inheritedSocket } from '../sockets/inherited-socket.js';
@@ -141,6 +141,11 @@ export class HttpServer {
       await once(server.#server, 'listening');
     } catch (error) {
       throw listenError(where, error);
+    }
+    const refusal = openPortRefusal(server.#server, access);
+    if (refusal !== undefined) {
+      await server.close();
+      throw refusal;
     }
     if (address.kind === 'unix') {
       try {

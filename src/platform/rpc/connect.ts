@@ -9,6 +9,7 @@ import {
 
 import { errorText, splitHostPort, type Clock, type SwarmError } from '../../base/index.js';
 import { certificateError, dialError, type Credentials } from '../../rpc/index.js';
+import { TLS_PROTOCOLS } from '../crypto/tls-protocols.js';
 import { isVouchedFor } from './cross-signed.js';
 import { certificateProblem, systemCause } from './system-error.js';
 
@@ -46,7 +47,7 @@ export function tlsTarget(addr: string, credentials: Credentials): Target {
         host: host === '' ? 'localhost' : host,
         port,
         ALPNProtocols: ['h2'],
-        minVersion: 'TLSv1.2',
+        ...TLS_PROTOCOLS,
         // serverProblem checks the certificate after the handshake.
         rejectUnauthorized: false,
         ...tlsOptions(credentials),
@@ -117,7 +118,7 @@ export function unixTlsTarget(path: string): Target {
     scheme: 'https',
     authority: 'localhost',
     connect: async (clock, signal) => {
-      const socket = connectTls({ path, ALPNProtocols: ['h2'], minVersion: 'TLSv1.2', rejectUnauthorized: false });
+      const socket = connectTls({ path, ALPNProtocols: ['h2'], ...TLS_PROTOCOLS, rejectUnauthorized: false });
       await ready(socket, 'secureConnect', clock, signal, (cause) =>
         dialError(`Error while dialing: dial unix ${path}: ${cause}`),
       );

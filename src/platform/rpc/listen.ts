@@ -18,6 +18,7 @@ import {
 import { BACKLOG } from '../sockets/backlog.js';
 import { makeDirectories } from '../storage/make-directory.js';
 import { removeStaleSocket } from '../sockets/stale-socket.js';
+import { TLS_PROTOCOLS } from '../crypto/tls-protocols.js';
 import { isVouchedFor } from './cross-signed.js';
 import { Http2RpcServer, type ServerDeps } from './server.js';
 import { SERVER_OPTIONS } from './settings.js';
@@ -29,7 +30,7 @@ const SOCKET_MODE = 0o600;
 /** First byte of a TLS connection. HTTP/2 starts with a letter. */
 const TLS_HANDSHAKE = 22;
 
-const LOCAL_TLS = { minVersion: 'TLSv1.2', ALPNProtocols: ['h2'] } as const;
+const LOCAL_TLS = { ...TLS_PROTOCOLS, ALPNProtocols: ['h2'] } as const;
 
 /**
  * Serves over TCP. Requests a client certificate but accepts clients without one, and checks the role for every call.
@@ -126,7 +127,7 @@ function serverTlsOptions(identity: TlsIdentity): SecureServerOptions {
     ca: identity.rootPem,
     requestCert: true,
     rejectUnauthorized: false,
-    minVersion: 'TLSv1.2',
+    ...TLS_PROTOCOLS,
     ALPNProtocols: ['h2'],
     // A resumed session would keep the old result for a certificate that the current roots no longer cover.
     secureOptions: cryptoConstants.SSL_OP_NO_TICKET,

@@ -307,6 +307,21 @@ describe('the server with arbitrary clients', () => {
     await once(tls11, 'error');
   });
 
+  it("offers only SwarmKit's ciphers in TLS 1.2", async () => {
+    const port = Number(server.addr.split(':')[1]);
+    const accepted: string[] = [];
+    for (const ciphers of tls.getCiphers().filter((name) => name.startsWith('ecdhe-ecdsa-'))) {
+      const options = { port, rejectUnauthorized: false, ALPNProtocols: ['h2'], maxVersion: 'TLSv1.2' } as const;
+      const socket = tls.connect({ ...options, ciphers: ciphers.toUpperCase() });
+      await once(socket, 'secureConnect').then(
+        () => accepted.push(ciphers.replace('ecdhe-ecdsa-', '')),
+        () => undefined,
+      );
+      socket.destroy();
+    }
+    expect(accepted).toEqual(['aes128-gcm-sha256', 'aes256-gcm-sha384', 'chacha20-poly1305']);
+  });
+
   it('refuses an expired certificate where one is required, and logs it once', async () => {
     const peer = { nodeId: 'worker-1', role: 'swarm-worker', clusterId: 'cluster-1' } as const;
     const expired = new TestIdentity(await root.issue({ ...peer, expired: true }));
