@@ -88,7 +88,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
     return client;
   } catch (error) {
     client.close();
-    if (context !== undefined || !(error instanceof ClientError)) throw error;
+    if (context !== undefined || !(error instanceof ClientError) || error.code === 'refused') throw error;
     throw new ClientError('unreachable', `no manager answers at ${path} (${errorText(error)}): ${remedy}`);
   }
 }

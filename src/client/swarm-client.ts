@@ -32,6 +32,7 @@ import { newOrder } from '../features/deployments/client/submit.js';
 import { readStack, rollbackTarget, type RollbackChanges } from '../features/deployments/manager/index.js';
 import { readFindings } from '../features/findings/manager/index.js';
 import { DEFAULT_SOCKET, swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
+import { refuseTooOldManager } from '../features/manager-release.js';
 import { deployTools } from '../platform/client/deploy-tools.js';
 import { readFileUpTo } from '../platform/storage/user-paths.js';
 import type { RpcChannel } from '../rpc/index.js';
@@ -115,7 +116,9 @@ export class SwarmClient implements Client {
   }
 
   check(): Promise<unknown> {
-    return this.#run((connection) => connection.health.check({}, connection.call));
+    return this.#run((connection) =>
+      Promise.all([connection.health.check({}, connection.call), refuseTooOldManager(connection)]),
+    );
   }
 
   plan(source: StackSource): Promise<Plan> {

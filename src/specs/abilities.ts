@@ -40,6 +40,11 @@ export function abilityLabels(abilities: readonly Ability[]): Record<string, str
   return level < SINCE_0_13 ? labels : { ...labels, [LEVEL_LABEL]: String(level) };
 }
 
+/** The level that the node announces; 0 if none. */
+export function protocolLevelOf(node: Pick<Node, 'description'>): number {
+  return Number(node.description?.engine?.labels[LEVEL_LABEL]) || 0;
+}
+
 export function hasAbility(node: Pick<Node, 'description'>, ability: Ability): boolean {
   const labels = node.description?.engine?.labels;
   if (typeof ability === 'string') return labels?.[ABILITY_LABEL_PREFIX + ability] === 'true';

@@ -14,12 +14,7 @@ import {
 import { parseSshTarget } from '../../features/machines/client/ssh-target.js';
 import { ChecksFailed, type MachineEvent } from '../../features/machines/client/steps.js';
 import { ENGINE_CONFIG } from '../../features/machines/client/survey.js';
-import {
-  upgradeMachines,
-  UpgradeStopped,
-  type UpgradeEvent,
-  type UpgradeQuestion,
-} from '../../features/machines/client/upgrade.js';
+import { upgradeMachines, UpgradeStopped, type UpgradeEvent } from '../../features/machines/client/upgrade.js';
 import { SSH_LABEL } from '../../features/machines/model/index.js';
 import { confirm } from './confirm.js';
 import { runDoctor } from './nouns/doctor.js';
@@ -41,9 +36,6 @@ export interface UpgradeFlags {
   readonly package?: string;
   readonly yes?: boolean;
 }
-
-const DOWNGRADE_ADVICE =
-  'An older release ignores newer features, and may refuse a newer log. To upgrade instead, run "npm run package" in a newer checkout, or name a newer package with --package.';
 
 const ADD_ADVICE = { text: 'to add the next machine', command: 'swarmctl node add HOST --manager' };
 /** Right after a restore, the other nodes have yet to return or to count as down. So it is unknown what is lost. */
@@ -206,7 +198,7 @@ export async function upgrade(
       if (event.kind === 'checking') return session.report.detail(oneLine(`${event.host}: ${text}`));
       return showEvent(session, event.host, event.kind, text);
     },
-    confirm: (question) => ask(session, question, flags),
+    confirmPause: (managers) => confirmPause(session, managers, flags),
   }).catch((error: unknown) => fail(session, error));
   if (doctor !== undefined) await session.print(session.hinted(doctor));
   else if (checked > 0 && isConnected) {
@@ -220,22 +212,12 @@ export async function upgrade(
     throw refusal('the machines are up to date, but the proxy is not: see swarmctl service ps swarm-proxy');
 }
 
-async function ask(session: Session, question: UpgradeQuestion, flags: UpgradeFlags): Promise<void> {
-  if (question.kind === 'pause') {
-    if (flags.yes === true) return;
-    await session.report.note(
-      `With ${question.managers === 1 ? 'one manager' : 'two managers'}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`,
-    );
-    return confirm(session, 'Upgrade anyway?');
-  }
-  const { file, build, newer } = question;
-  await session.report.tell([
-    `This is a downgrade: ${file.name} is release ${build.version}, and ${newer.join(', ')}.`,
-    DOWNGRADE_ADVICE,
-  ]);
-  // Scripts go back by naming the earlier package, as the message of a failed upgrade tells them to.
-  const isMeant = flags.yes === true || (flags.package !== undefined && !session.terminal.isInputTyped);
-  if (!isMeant) await confirm(session, `Go back to ${oneLine(build.version)}?`);
+async function confirmPause(session: Session, managers: number, flags: UpgradeFlags): Promise<void> {
+  if (flags.yes === true) return;
+  await session.report.note(
+    `With ${managers === 1 ? 'one manager' : 'two managers'}, the swarm accepts no changes and replaces no tasks until the restarted one is back. Tasks keep running.`,
+  );
+  await confirm(session, 'Upgrade anyway?');
 }
 
 /** Words the errors that take several lines. */

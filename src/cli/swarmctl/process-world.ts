@@ -1,3 +1,4 @@
+import { refuseTooOldManager } from '../../features/manager-release.js';
 import { BackupCipher } from '../../platform/crypto/backup-crypto.js';
 import { SystemClock } from '../../platform/clock.js';
 import { deployTools } from '../../platform/client/deploy-tools.js';
@@ -32,6 +33,7 @@ export function processWorld(signal: AbortSignal): World {
     dial: (path) => dialControlSocket(path, { clock }),
     dialContext: async (name) =>
       (await import('../../platform/docker-command/dial-context.js')).dialContext(name, process.env, clock, note),
+    checkRelease: refuseTooOldManager,
     socketProblem,
   };
 }

@@ -60,6 +60,8 @@ export interface World extends DeployTools, StackFileDeps {
   dial(path: string): RpcChannel;
   /** Connects to the manager behind a docker context. */
   dialContext(name: string): Promise<ContextChannel>;
+  /** Throws if the manager's release is too old. Absent where all programs are of one build. */
+  readonly checkRelease?: (session: Session) => Promise<void>;
   /** Why a connection to a socket fails; undefined if it succeeds. */
   socketProblem(path: string): Promise<SocketProblem | undefined>;
 }
@@ -202,6 +204,7 @@ export class Program {
     session.showsValues = command.opts()['showValues'] === true;
     this.#session = session;
     try {
+      await this.#world.checkRelease?.(session);
       await body(session, command.args, command.opts<O & object>());
       await channel.rememberManagers?.(signal).catch(() => undefined);
     } catch (error) {

@@ -2,10 +2,12 @@ import { create } from '@bufbuild/protobuf';
 import { afterEach, describe, expect, it } from 'vitest';
 
 import {
+  ABILITY_LABEL_PREFIX,
   DispatcherConfigSchema,
   durationFromMs,
   EncryptionKeySchema,
   msFromDuration,
+  NodeDescriptionSchema,
   NodeStatus_State as NodeState,
   TaskState,
   type Node,
@@ -15,6 +17,7 @@ import {
 import { AsyncQueue, Code, SwarmError } from '../../base/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../specs/abilities.js';
 import { hostOf } from './dispatcher.js';
 import { DispatcherFixture, Reader, nodeNamed, peer, taskOn } from './testing/fixture.test-helper.js';
 
@@ -63,6 +66,38 @@ describe('reports of network problems', () => {
     expect(fixture.dispatcher.networkProblems().get('n1')).toMatchObject({ total: 60, problems });
     await fixture.session('n1', sessionId);
     expect(fixture.dispatcher.networkProblems().size).toBe(0);
+  });
+});
+
+describe("the release of a node's program", () => {
+  const can = (abilities: Record<string, string>) =>
+    Object.fromEntries(Object.entries(abilities).map(([name, value]) => [ABILITY_LABEL_PREFIX + name, value]));
+
+  async function registerWith(labels: Record<string, string>): Promise<Reader<SessionMessage>> {
+    const description = { hostname: 'w1', engine: { labels } };
+    const reader = new Reader((signal) => fixture.as('n1').session({ description }, { signal })).start();
+    await fixture.clock.advance(0);
+    return reader;
+  }
+
+  it.each([{}, { protocol: '14' }])('is refused if it is too old, until the node is upgraded: %j', async (level) => {
+    const labels = can({ labels: 'true', ...level });
+    await started({ ...nodeNamed('n1'), description: create(NodeDescriptionSchema, { engine: { labels } }) });
+    expect((await registerWith(labels)).ended).toMatchObject({
+      code: Code.FAILED_PRECONDITION,
+      message: expect.stringMatching(/^node w1 runs a swarmd older than .* start the managers first$/),
+    });
+    expect(fixture.get('node', 'n1').status?.state).not.toBe(NodeState.READY);
+    await registerWith(abilityLabels([PROTOCOL_LEVEL]));
+    expect(fixture.get('node', 'n1').status?.state).toBe(NodeState.READY);
+  });
+
+  it.each([
+    ['stock Docker', {}],
+    ['the previous release', can({ labels: 'true', protocol: '15' })],
+  ])('may be %s', async (_, labels) => {
+    await started(nodeNamed('n1'));
+    expect((await registerWith(labels)).last.sessionId).not.toBe('');
   });
 });
 

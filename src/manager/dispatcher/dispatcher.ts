@@ -28,6 +28,7 @@ import {
 } from '../../api/index.js';
 import { Code, orAborted, relay, SwarmError, untilAborted, within, type Component } from '../../base/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../rpc/index.js';
+import { isTooOld, tooOldRefusal } from '../../specs/oldest-release.js';
 import { AssignmentSet } from './assignment-set.js';
 import { DependencyIndex } from './dependencies.js';
 import { LeaderTerm, dispatcherStopped } from './leader-term.js';
@@ -167,6 +168,7 @@ export class Dispatcher implements Component {
   async *#session(request: SessionRequest, context: CallContext): AsyncGenerator<SessionMessage, void, undefined> {
     const term = await this.#soonRunning(context.signal);
     const nodeId = callingNode(context);
+    if (isTooOld(request)) throw tooOldRefusal(`node ${request.description?.hostname || nodeId}`);
     const registration = { nodeId, addr: this.#callerIp(context), description: request.description };
     const machine = machineOf(registration.addr, request.description?.hostname);
     term.refuseSecondMachine(nodeId, machine);

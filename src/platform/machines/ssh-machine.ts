@@ -278,10 +278,8 @@ class SshMachine implements Machine {
   }
 
   async upgradeProxy(): ReturnType<Machine['upgradeProxy']> {
-    const enable = `${INSTALLED}/bin/swarmctl proxy enable`;
-    // After a downgrade, swarmctl may lack the flag.
     const { code, out } = await this.#run(
-      `case $(${enable} --help) in *--upgrade*) ${enable} --upgrade --timeout ${PROXY_TIMEOUT} 2>&1 ;; esac`,
+      `${INSTALLED}/bin/swarmctl proxy enable --upgrade --timeout ${PROXY_TIMEOUT} 2>&1`,
     );
     return { hasFailed: code !== 0, text: out };
   }

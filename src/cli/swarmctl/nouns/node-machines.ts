@@ -29,10 +29,7 @@ export function addMachineCommands(noun: Noun, world: World): void {
     {
       usage: 'upgrade <hosts...>',
       description: 'Upgrade swarmd by ssh, one machine at a time and managers first',
-      options: [
-        packageOption(),
-        new Option('-y, --yes', 'do not prompt before a downgrade, or in a swarm of one or two managers'),
-      ],
+      options: [packageOption(), new Option('-y, --yes', 'do not prompt in a swarm of one or two managers')],
     },
     async (session, hosts, flags) => (await import('../machine-commands.js')).upgrade(session, world, hosts, flags),
   );

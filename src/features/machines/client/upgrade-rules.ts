@@ -1,11 +1,13 @@
 import { argv, commandLine } from '../../../base/index.js';
 import { isInSwarm, nodeIdOf } from './checks.js';
 import { objectionTo } from '../../../specs/member-rule.js';
+import { isEarlierRelease, OLDEST_RELEASE, tooOldRefusal } from '../../../specs/oldest-release.js';
 import type { Build, Facts, MemberSummary, NodeSummary } from './machine.js';
 import { INSTALLED } from './survey.js';
 
 /** Whether the machine runs swarmd or stock Docker, or why it cannot be upgraded. */
 export function kindOf(facts: Facts): 'ours' | 'stock' | { readonly problem: string } {
+  if (isEarlierRelease(facts.docker?.swarmdVersion, OLDEST_RELEASE)) return { problem: tooOldRefusal('it').message };
   if (facts.unitProgram !== undefined) {
     if (facts.hasSocketUnit) return 'ours';
     return { problem: 'it runs tasks without Docker: install the package there, and run "swarmd setup --upgrade"' };
@@ -19,19 +21,21 @@ export function runs(facts: Facts, { build }: Build): boolean {
 }
 
 /**
- * The machine's release, if it is newer than the build. The running version counts before the installed one, because
- * only that has written the machine's state.
+ * Why the build must not replace what the machine has. A machine goes back only if its upgrade has failed. The running
+ * version counts before the installed one, because only that has written the machine's state.
  */
-export function newerRelease({ docker, installed }: Facts, { version }: Build): string | undefined {
-  const own = releaseIn(docker?.swarmdVersion ?? installed?.version);
-  const offered = releaseIn(version);
-  if (own === undefined || offered === undefined) return undefined;
-  return own.localeCompare(offered, 'en', { numeric: true }) > 0 ? own : undefined;
-}
-
-/** `0.11.0` of `0.11.0+82907e2`. */
-function releaseIn(version = ''): string | undefined {
-  return /^\d+\.\d+\.\d+/.exec(version)?.[0];
+export function downgradeProblem(
+  facts: Facts,
+  { version }: Build,
+  nodes: readonly NodeSummary[] | undefined,
+): string | undefined {
+  const own = facts.docker?.swarmdVersion ?? facts.installed?.version;
+  const remedy = 'run "npm run package" in a newer checkout, or name a newer package with --package';
+  if (isEarlierRelease(version, OLDEST_RELEASE))
+    return `the package is release ${version}, and none before ${OLDEST_RELEASE} can be installed: ${remedy}`;
+  const hasFailed = facts.installed !== undefined && whyNotBack(facts, facts.installed, nodes) !== undefined;
+  if (hasFailed || !isEarlierRelease(version, own)) return undefined;
+  return `the package is release ${version}, and ${own} works there; only a failed upgrade can be taken back: ${remedy}`;
 }
 
 /**

@@ -147,44 +147,42 @@ describe('node upgrade', () => {
   });
 });
 
-describe('node upgrade with an older package', () => {
+describe('node upgrade and earlier releases', () => {
   let machine: (name: string) => FakeMachine;
 
-  /** The checkout has 0.9.0, the swarm 0.10.0, and only m2, which comes first, has 0.5.0. */
+  /** The checkout has 0.15.0, as has m2, which comes first. The other machines have 0.16.0. */
   beforeEach(async () => {
-    fleet.versions.set('npm', '0.5.0').set('new', '0.9.0').set('later', '0.10.0');
+    fleet.versions.set('npm', '0.15.0').set('new', '0.15.0').set('later', '0.16.0');
     machine = swarmOf('m1 m2 m3 w1');
     await run('node upgrade m1 m3 w1 --package later');
     fleet.changes.length = 0;
   });
 
-  const answer = (...typed: string[]) => Object.assign(fleet.world.terminal, { isInputTyped: true, typed });
-
-  it.each(['', ' --package new'])('asks once, before any machine changes%s', async (flag) => {
-    answer('n');
-    expect(await run(ALL + flag, 1)).toContain('is release 0.9.0, and m3 has 0.10.0, m1 has 0.10.0, w1 has 0.10.0.');
+  it.each([' --yes', ' --package new'])('refuses a downgrade before any machine changes:%s', async (flag) => {
+    expect(await run(ALL + flag, 1)).toMatch(
+      /m3: the package is release 0.15.0, and 0.16.0\S* works there.*m1: .*w1: /s,
+    );
     expect([fleet.changes, machine('m2').staged]).toEqual([[], undefined]);
-    answer('y');
-    await run(ALL + flag);
-    expect(fleet.changes).toEqual(CHANGES);
   });
 
-  it('needs --yes without a terminal', async () => {
-    expect(await run(ALL, 2)).toMatch(/This is a downgrade.*npm run package.*confirm with --yes/s);
-    expect(fleet.changes).toEqual([]);
-    expect(await run(`${ALL} --yes`)).toMatch(/This is a downgrade.*Upgraded 4 of 4/s);
-  });
-
-  it('lets a script take the printed way back', async () => {
-    fleet.versions.set('broken', '0.11.0');
+  it('takes the printed way back after a failed upgrade', async () => {
+    fleet.versions.set('broken', '0.17.0');
     machine('m3').failsWith = 'broken';
     const rollbackCommand =
       /to go back:\s+swarmctl (.*)/.exec(await run('node upgrade m3 --package broken', 1))?.[1] ?? '';
-    expect(await run(rollbackCommand.replace('EARLIER_PACKAGE', 'later'))).toMatch(/m3 has 0.11.0.*back with 0.10.0/s);
+    fleet.versions.set('new', '0.14.0');
+    expect(await run(rollbackCommand.replace('EARLIER_PACKAGE', 'new'), 1)).toContain('none before 0.15.0');
+    expect(await run(rollbackCommand.replace('EARLIER_PACKAGE', 'later'))).toContain('back with 0.16.0');
   });
 
-  it('does not ask for another build of the same release', async () => {
-    fleet.versions.set('new', '0.10.0');
-    expect(await run(ALL)).not.toContain('downgrade');
+  it('installs another build of the same release', async () => {
+    fleet.versions.set('new', '0.16.0');
+    expect(await run(ALL)).toContain('Upgraded 4 of 4');
+  });
+
+  it('refuses a machine whose swarmd is too old for an upgrade in service', async () => {
+    fleet.versions.set('npm', '0.14.0');
+    expect(await run(`${ALL} --package later`, 1)).toMatch(/m2: it runs a swarmd older than 0.15.0.*managers first/s);
+    expect(fleet.changes).toEqual([]);
   });
 });

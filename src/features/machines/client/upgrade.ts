@@ -8,10 +8,10 @@ import { ChecksFailed, waitUntilClear, type MachineEvent } from './steps.js';
 import { listMembers, summaryOf } from './swarm-view.js';
 import {
   whyNotBack,
+  downgradeProblem,
   kindOf,
   managersIfPaused,
   memberObstacle,
-  newerRelease,
   quorumObstacle,
   rankOf,
   runs,
@@ -39,16 +39,11 @@ export type UpgradeEvent =
   | { readonly kind: 'installing'; readonly build: Build; readonly over: string | undefined }
   | { readonly kind: 'done'; readonly build: Build; readonly isChanged: boolean };
 
-export type UpgradeQuestion =
-  /** `newer` names the machines that have a newer release, with that release. */
-  | { readonly kind: 'downgrade'; readonly file: PackageFile; readonly build: Build; readonly newer: readonly string[] }
-  | { readonly kind: 'pause'; readonly managers: number };
-
 interface UpgradeDeps {
   readonly workstation: Workstation;
   readonly report: Report<UpgradeEvent & { readonly host: string }>;
-  /** Throws unless the user agrees. */
-  readonly confirm: (question: UpgradeQuestion) => Promise<void>;
+  /** Throws unless the user agrees that a swarm with so few managers pauses. */
+  readonly confirmPause: (managers: number) => Promise<void>;
 }
 
 export interface UpgradeResult {
@@ -85,7 +80,7 @@ interface Candidate extends SurveyedMachine {
   readonly file: PackageFile;
 }
 
-/** Upgrades one machine at a time. It asks the managers among them about the swarm, so it works with every release. */
+/** Upgrades one machine at a time. It asks the managers among them about the swarm, so it needs no context. */
 export async function upgradeMachines(
   connection: Connection,
   request: UpgradeRequest,
@@ -168,7 +163,7 @@ class Upgrade {
     try {
       if (isStaged) await this.#report(machine, { kind: 'copying', file });
       const build = isStaged ? await machine.stage(file) : known;
-      if (known === undefined) await this.#confirmDowngrades(file, build, [candidate, ...later]);
+      if (known === undefined) await this.#refuseDowngrades(file, build, [candidate, ...later]);
       this.#builds.set(file, build);
       let key = '';
       if (!runs(facts, build)) {
@@ -186,13 +181,14 @@ class Upgrade {
     }
   }
 
-  /** Asks once for all machines of a package, before the first of them changes. */
-  async #confirmDowngrades(file: PackageFile, build: Build, queue: readonly Candidate[]): Promise<void> {
-    const newer = queue.flatMap((candidate) => {
-      const release = candidate.file === file ? newerRelease(candidate.facts, build) : undefined;
-      return release === undefined ? [] : [`${candidate.machine.target.text} has ${release}`];
+  /** Checks all machines of a package, before the first of them changes. */
+  async #refuseDowngrades(file: PackageFile, build: Build, queue: readonly Candidate[]): Promise<void> {
+    const nodes = await this.#nodes();
+    const problems = queue.flatMap((candidate) => {
+      const problem = candidate.file === file ? downgradeProblem(candidate.facts, build, nodes) : undefined;
+      return problem === undefined ? [] : [`${candidate.machine.target.text}: ${problem}`];
     });
-    if (newer.length > 0) await this.deps.confirm({ kind: 'downgrade', file, build, newer });
+    if (problems.length > 0) throw new ChecksFailed(problems);
   }
 
   /** Installs the build and restarts swarmd. Returns the key that the machine needs if it comes back locked. */
@@ -222,7 +218,7 @@ class Upgrade {
     await this.#checkMembers(machine, facts);
     const managers = managersIfPaused(facts, nodes);
     if (managers === undefined || this.#isPauseAccepted) return;
-    await this.deps.confirm({ kind: 'pause', managers });
+    await this.deps.confirmPause(managers);
     this.#isPauseAccepted = true;
   }
 
