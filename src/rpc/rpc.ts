@@ -21,11 +21,6 @@ export interface PeerIdentity {
   readonly forwardedBy?: string;
 }
 
-/** The pings on the connection of a call. The transport answers them. */
-export interface Pings {
-  onPing(listener: () => void): Disposable;
-}
-
 /** What a handler knows about a call besides the request. */
 export interface CallContext {
   /** Undefined for callers without a certificate, which only insecure methods admit. */
@@ -36,8 +31,6 @@ export interface CallContext {
   readonly headers: ReadonlyMap<string, string>;
   /** Aborts when the caller disconnects, the deadline passes or the server stops. */
   readonly signal: AbortSignal;
-  /** Absent if the caller has no connection of its own: when the call is forwarded, or made within this process. */
-  readonly pings?: Pings | undefined;
 }
 
 export interface CallOptions {

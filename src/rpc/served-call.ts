@@ -15,7 +15,6 @@ import {
   type Timer,
 } from '../base/index.js';
 import type { AdmittedCaller } from './authorization.js';
-import { REDIRECT } from './forwarding.js';
 import { encodeLongList, encodeMessage } from './message-bytes.js';
 import type { CallContext } from './rpc.js';
 import type { ServiceTable } from './service-table.js';
@@ -89,8 +88,7 @@ export class ServedCall {
         this.abort(new SwarmError(Code.DEADLINE_EXCEEDED, 'context deadline exceeded')),
       );
     }
-    const pings = head.metadata.has(REDIRECT) ? undefined : this.#wire.pings;
-    const context: CallContext = { ...admitted, headers: head.metadata, signal: this.#controller.signal, pings };
+    const context: CallContext = { ...admitted, headers: head.metadata, signal: this.#controller.signal };
     switch (method.methodKind) {
       case 'unary':
         return await this.#finishWith(method, await handler(await this.#onlyRequest(method.input), context));

@@ -1,6 +1,5 @@
 import { Code, SwarmError, isSwarmError, type ErrorDetails } from '../base/index.js';
 import type { MessageQueue } from './message-queue.js';
-import type { Pings } from './rpc.js';
 
 /** The largest request that a server accepts, in bytes. Source: SwarmKit (gRPC's default). */
 export const REQUEST_BYTES_MAX = 4 * 1024 * 1024;
@@ -65,8 +64,6 @@ export interface OutgoingCall {
 /** A call at the server's end of a transport. */
 export interface IncomingCall {
   readonly requests: MessageQueue;
-  /** Absent if the transport has none. */
-  readonly pings?: Pings;
   /** Sends a reply. If the next one must wait, resolves when it may follow, or the call has ended. */
   send(message: Uint8Array): Promise<void> | undefined;
   /** Sends a last reply, if there is one, and the status. */

@@ -3,7 +3,7 @@ import type { Feature } from '../feature.js';
 
 export const images: Feature = {
   services() {
-    const { offerImage, fetchImage, listenOffers, reportImage } = Images.method;
-    return [{ service: Images, repeatable: [offerImage, fetchImage, listenOffers, reportImage] }];
+    const { offerImage, fetchImage, reportImage } = Images.method;
+    return [{ service: Images, repeatable: [offerImage, fetchImage, reportImage] }];
   },
 };

@@ -1,14 +1,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 
 import { answerRequests } from '../../agent/manager-requests.js';
-import { AgentRequests as AgentRequestsService, Images, Tunnels, Usage } from '../../api/index.js';
+import { AgentRequests as AgentRequestsService, Usage } from '../../api/index.js';
 import { canceled, Code, SILENT_LOGGER } from '../../base/index.js';
-import { ImageServer } from '../../features/images/manager/index.js';
 import { UsageReports } from '../../features/usage/agent/usage-reports.js';
-import { UsageServer } from '../../features/usage/manager/index.js';
 import { createClient, LocalChannel, type BoundService } from '../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../sim/index.js';
-import { MemoryStore } from '../../store/index.js';
 import { AgentRequests } from './agent-requests.js';
 
 const clock = new SimClock();
@@ -35,36 +32,6 @@ describe('an agent', () => {
     expect(agents.listener('n1', 'takesImages')).toBeUndefined();
     life.abort(canceled('the agents'));
     await expect(other).rejects.toMatchObject({ code: Code.CANCELED });
-  });
-
-  it('of an earlier release gets the requests of each kind in a stream of its own', async () => {
-    const agents = new AgentRequests();
-    const leader = { find: async () => ({ kind: 'self' }) as const };
-    const services = [
-      agents.service(),
-      new UsageServer({ clock, agents, leader, store: new MemoryStore({}, { clock }), log: SILENT_LOGGER }).service(),
-      new ImageServer({
-        clock,
-        random: new SeededRandom(1),
-        agents,
-        store: new MemoryStore({}, { clock }),
-        tunnels: createClient(Tunnels, new LocalChannel([], () => undefined)),
-      }).service(),
-    ];
-    const life = new AbortController();
-    onTestFinished(() => life.abort(canceled('the test')));
-    const call = { signal: life.signal };
-    const via = channel('n1', services);
-    const demands = createClient(Usage, via).listenDemand({}, call)[Symbol.asyncIterator]();
-    const offers = createClient(Images, via).listenOffers({}, call)[Symbol.asyncIterator]();
-    const next = Promise.all([demands.next(), offers.next()]);
-    await clock.advance(1);
-    await createClient(Usage, via).readUsage({}, call);
-    const image = { name: 'web:2', imageId: 'sha256:1', layers: ['a'] };
-    const offered = createClient(Images, via).offerImage(image, call);
-    expect(await next).toMatchObject([{ value: { period: { seconds: 5n } } }, { value: { name: 'web:2' } }]);
-    await clock.advance(60_000);
-    await offered;
   });
 
   it('stays in its session with a manager that has no such requests', async () => {

@@ -1,9 +1,4 @@
-import {
-  AgentRequests as AgentRequestsService,
-  type RequestAbility,
-  type RequestsByKind,
-  type RequestToAgent,
-} from '../../api/index.js';
+import { AgentRequests as AgentRequestsService, type RequestAbility, type RequestToAgent } from '../../api/index.js';
 import { AsyncQueue, Code, SwarmError } from '../../base/index.js';
 import { bindService, callingNode, type BoundService, type CallContext } from '../../rpc/index.js';
 
@@ -46,17 +41,6 @@ export class AgentRequests {
   announce(ability: RequestAbility, request: RequestToAgent): void {
     this.#announced.set(ability, request);
     for (const { requests } of this.listeners(ability)) requests.push({ request });
-  }
-
-  /** Requests of one kind, for agents that open a stream for each. */
-  async *listenTo<Kind extends keyof RequestsByKind>(
-    ability: RequestAbility,
-    kind: Kind,
-    context: CallContext,
-  ): AsyncGenerator<RequestsByKind[Kind], void, undefined> {
-    for await (const { request } of this.#listen([ability], context)) {
-      if (request.case === kind) yield request.value as RequestsByKind[Kind];
-    }
   }
 
   async *#listen(

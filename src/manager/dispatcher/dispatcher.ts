@@ -14,7 +14,6 @@ import {
   type HeartbeatRequest,
   type HeartbeatResponse,
   type NodeCopy,
-  type PingSchedule,
   type ProblemReport,
   type ReportedProblem,
   type SessionMessage,
@@ -38,7 +37,6 @@ import {
   type DispatcherOptions,
   type DispatcherSettings,
 } from './options.js';
-import { pingSchedules } from './ping-schedules.js';
 import { machineOf, Presence } from './presence.js';
 import { checkReports } from './status-check.js';
 import { assignmentMessages, sessionMessages, taskMessages } from './streams.js';
@@ -112,7 +110,6 @@ export class Dispatcher implements Component {
     const beat = this.#beat.bind(this);
     return bindService(Heartbeats, {
       beat: (requests, context) => this.#answerEach(requests, context, beat),
-      countPings: (request, context) => this.#countPings(request, context),
     });
   }
 
@@ -213,16 +210,6 @@ export class Dispatcher implements Component {
   #beat(term: LeaderTerm, request: HeartbeatRequest, context: CallContext): HeartbeatResponse {
     const periodMs = term.registry.beat(callingNode(context), request.sessionId, this.#deps.clock.monotonicMs());
     return create(HeartbeatResponseSchema, { period: durationFromMs(periodMs) });
-  }
-
-  async *#countPings(request: HeartbeatRequest, context: CallContext): AsyncGenerator<PingSchedule, void, undefined> {
-    const { pings, signal } = context;
-    if (pings === undefined) throw new SwarmError(Code.UNIMPLEMENTED, 'pings do not reach the leader: use Beat');
-    const { registry } = await this.#running(signal);
-    const session = registry.session(callingNode(context), request.sessionId);
-    using stream = session.open('pings', signal);
-    const { clock, random } = this.#deps;
-    yield* pingSchedules(session, stream, pings, { registry, clock, random });
   }
 
   async #updateTaskStatus(request: UpdateTaskStatusRequest, context: CallContext): Promise<UpdateTaskStatusResponse> {

@@ -149,13 +149,9 @@ export class NodeRegistry {
   beat(nodeId: string, sessionId: string, nowMs: number): number {
     const node = this.#registeredNode(nodeId);
     validSession(node, sessionId);
-    return this.#beat(node, nowMs);
-  }
-
-  /** As {@link beat}, for the many heartbeats of one session. They stop counting when it ends. */
-  beatsOf(session: NodeSession): (nowMs: number) => number {
-    const node = this.#registeredNode(session.nodeId);
-    return (nowMs) => (node.session === session ? this.#beat(node, nowMs) : this.#periodMs);
+    const periodMs = this.#extend(node, nowMs);
+    node.session?.presence?.beat(nowMs, periodMs);
+    return periodMs;
   }
 
   /** Ends the node's session, so that it registers again. It must still do so within its grace period. */
@@ -216,12 +212,6 @@ export class NodeRegistry {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) throw notRegistered();
     return node;
-  }
-
-  #beat(node: TrackedNode, nowMs: number): number {
-    const periodMs = this.#extend(node, nowMs);
-    node.session?.presence?.beat(nowMs, periodMs);
-    return periodMs;
   }
 
   #extend({ deadline, graceUntilMs }: TrackedNode, nowMs: number): number {

@@ -3,7 +3,7 @@ import { Code, LinkedController, SwarmError, WakeUp } from '../../base/index.js'
 import type { Presence } from './presence.js';
 
 /** Purpose of a stream. A session has at most one of each kind. */
-export type StreamKind = 'session' | 'assignments' | 'tasks' | 'pings';
+export type StreamKind = 'session' | 'assignments' | 'tasks';
 
 /** One open stream of a session. It ends with its call, with the session, or when a newer stream of its kind opens. */
 export class SessionStream implements Disposable {

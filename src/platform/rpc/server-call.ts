@@ -7,7 +7,6 @@ import {
   type CallEnvironment,
   type CallHead,
   type IncomingCall,
-  type Pings,
 } from '../../rpc/index.js';
 import { frameParts, unknownEncoding } from './frames.js';
 import { MessageReader } from './message-reader.js';
@@ -58,8 +57,7 @@ export function refuseStream(stream: ServerHttp2Stream, error: SwarmError): void
  * The server side of a call, on its HTTP/2 stream. Input after the reply is dropped. The client must end the stream,
  * because a reset from the server would overtake the trailers.
  */
-class ServerStream implements IncomingCall, Pings {
-  readonly pings: Pings = this;
+class ServerStream implements IncomingCall {
   readonly #stream: ServerHttp2Stream;
   readonly #reader: MessageReader;
 
@@ -95,12 +93,6 @@ class ServerStream implements IncomingCall, Pings {
     const parts = last === undefined ? [] : frameParts(last);
     for (const part of parts.slice(0, -1)) stream.write(part);
     stream.end(parts.at(-1));
-  }
-
-  onPing(listener: () => void): Disposable {
-    const { session } = this.#stream;
-    session?.on('ping', listener);
-    return { [Symbol.dispose]: () => session?.off('ping', listener) };
   }
 
   #begin(): void {

@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { outcome, until } from '../../../test/support/networks/network-fixtures.js';
 import { Dispatcher, LogBroker, NodeCA } from '../../api/index.js';
 import { SILENT_LOGGER, aborted, type LogFields, type Logger } from '../../base/index.js';
-import { bindService, createClient, type Pings, type RpcServer } from '../../rpc/index.js';
+import { bindService, createClient, type RpcServer } from '../../rpc/index.js';
 import { SimClock } from '../../sim/index.js';
 import { encodeFrame } from './frames.js';
 import { createRpcNetwork } from './index.js';
@@ -42,7 +42,6 @@ describe('the server with arbitrary clients', () => {
   let server: RpcServer;
   let requestsSeen: string[];
   let sessionReasons: unknown[];
-  let sessionPings: Pings | undefined;
   const sessions: http2.ClientHttp2Session[] = [];
 
   beforeEach(async () => {
@@ -57,8 +56,7 @@ describe('the server with arbitrary clients', () => {
       services: [
         bindService(Dispatcher, {
           heartbeat: (request) => Promise.resolve(void requestsSeen.push(request.sessionId)).then(() => ({})),
-          session: async function* (request, { signal, pings }) {
-            sessionPings = pings;
+          session: async function* (request, { signal }) {
             yield { sessionId: request.sessionId };
             await aborted(signal);
             sessionReasons.push(signal.reason);
@@ -260,23 +258,6 @@ describe('the server with arbitrary clients', () => {
     client.destroy();
     await until(() => sessionReasons.length === 1);
     expect(sessionReasons).toMatchObject([{ code: 1, message: 'context canceled' }]);
-  });
-
-  it('answers pings, and tells a handler until it stops listening', async () => {
-    const client = await connect();
-    const ping = (): Promise<unknown> => new Promise((resolve) => void client.ping(resolve));
-    await once(open(client, SESSION).stream.end(encodeFrame(new Uint8Array(0))), 'data');
-    let heard = 0;
-    const listening = sessionPings?.onPing(() => heard++);
-    expect([await ping(), await ping(), heard]).toEqual([null, null, 2]);
-    listening?.[Symbol.dispose]();
-    expect([await ping(), heard]).toEqual([null, 2]);
-  });
-
-  it("does not take the pings of a follower for those of the call's origin", async () => {
-    const { stream } = open(await connect(), SESSION, { redirect: '@' });
-    await once(stream.end(encodeFrame(new Uint8Array(0))), 'data');
-    expect(sessionPings).toBeUndefined();
   });
 
   it('shows the same certificate for every server name and for none', async () => {

@@ -2,24 +2,13 @@ import { setTimeout } from 'node:timers/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
-import {
-  create,
-  fromBinary,
-  HeartbeatRequestSchema,
-  msFromDuration,
-  PingScheduleSchema,
-  SessionMessageSchema,
-  toBinary,
-} from '../../../src/api/index.js';
 import { parseExposition } from '../../support/monitoring/exposition.js';
 import { freePort } from '../../support/lab/free-port.js';
 import { useLab } from '../../support/lab/lab.js';
-import { certificateIn, RawConnection } from '../../support/lab/raw-call.js';
 import type { Swarmd } from '../../support/lab/swarmd.js';
 import { waitFor } from '../../support/lab/wait.js';
 
 const PERIOD_MS = 2_000;
-const HOUR_MS = 3_600_000;
 
 /** Longer than the three periods after which a silent node is down. */
 const WATCHED_MS = 4 * PERIOD_MS;
@@ -69,12 +58,6 @@ describe('a worker at the leader', () => {
     return joined;
   }
 
-  async function setPeriod(periodMs: number): Promise<void> {
-    const { Version, Spec } = await manager.engine.json<{ Version: { Index: number }; Spec: object }>('GET', '/swarm');
-    const body = { ...Spec, Dispatcher: { HeartbeatPeriod: periodMs * 1e6 } };
-    await manager.engine.json('POST', `/swarm/update?version=${Version.Index}`, { body });
-  }
-
   beforeAll(async () => {
     metricsAddr = `127.0.0.1:${await freePort()}`;
     manager = lab.swarmd('manager', { args: ['--listen-metrics', metricsAddr] });
@@ -116,26 +99,5 @@ describe('a worker at the leader', () => {
       process.kill(manager.program.pid, 'SIGCONT');
     }
     await untilState('ready');
-  });
-
-  it('has its pings counted if it is of release 0.6 or 0.7', async () => {
-    await setPeriod(HOUR_MS);
-    const earlier = await join('earlier');
-    await earlier.program.stop();
-    using connection = new RawConnection(addr, certificateIn(earlier.stateDir));
-    const session = connection.open('/docker.swarmkit.v1.Dispatcher/Session', new Uint8Array());
-    const { sessionId } = fromBinary(SessionMessageSchema, await waitFor('a session', () => session[0]));
-    const request = toBinary(HeartbeatRequestSchema, create(HeartbeatRequestSchema, { sessionId }));
-    const schedules = connection.open('/swarmkit.v1.Heartbeats/CountPings', request);
-    const periodsMs = (): unknown[] =>
-      schedules.map((each) => msFromDuration(fromBinary(PingScheduleSchema, each).period));
-    await waitFor('a schedule', () => schedules[0]);
-    // Only a counted ping brings the new period.
-    await setPeriod(2 * HOUR_MS);
-    expect(periodsMs()).toEqual([HOUR_MS]);
-    await waitFor('the new period', async () => {
-      await connection.ping();
-      return periodsMs().includes(2 * HOUR_MS);
-    });
   });
 });

@@ -85,12 +85,6 @@ export class RawConnection implements Disposable {
     return replies;
   }
 
-  ping(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#session.ping((error) => (error === null ? resolve() : reject(error)));
-    });
-  }
-
   #request(path: string, headers: Readonly<Record<string, string>>): ClientHttp2Stream {
     return this.#session.request({
       ':method': 'POST',

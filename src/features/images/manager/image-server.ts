@@ -53,7 +53,6 @@ export class ImageServer {
       offerImage: (request, { signal }) => this.#offer(request, signal),
       pushImage: (requests, { signal }) => this.#push(requests, signal),
       fetchImage: ({ name }, context) => fetchImage(name, context, this.#deps),
-      listenOffers: (_request, context) => this.#deps.agents.listenTo('takesImages', 'imageOffer', context),
       receiveImage: ({ offerId, layersPresent }, context) => this.#receive(offerId, layersPresent, context),
       reportImage: async ({ offerId, error }, context) => {
         this.#offers.get(offerId)?.report(callingNode(context), error);

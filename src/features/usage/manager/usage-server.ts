@@ -72,7 +72,6 @@ export class UsageServer {
 
   service(): BoundService {
     return bindService(Usage, {
-      listenDemand: (_request, context) => this.#deps.agents.listenTo(ABILITY, 'usageDemand', context),
       reportUsage: async (usage, context) => {
         this.#take(usage, callingNode(context));
         return create(ReportUsageResponseSchema);
