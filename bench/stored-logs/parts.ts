@@ -86,7 +86,7 @@ export async function* flood(swarm: Swarm, rate: number, seconds: number): Async
 
 export async function* idle(swarm: Swarm, tasks: number): AsyncGenerator<Row, void> {
   const { lab, worker, program } = swarm;
-  const builds = { '0.12.0': await installEarlier(lab, '0.12.0'), 'this build': program };
+  const builds = { 'the previous release': await installEarlier(lab), 'this build': program };
   await create(swarm, 'idle', `--replicas ${tasks}`, ['sh', '-c', 'seq 20; exec sleep 9999']);
   await runs(worker, tasks);
   for (const [build, path] of Object.entries(builds)) {

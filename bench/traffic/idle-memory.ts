@@ -19,7 +19,7 @@ const ROLES = ['manager', 'worker'];
 /** In MB. RSS counts pages that processes share, such as the code of Node.js, once for each; PSS once for all. */
 type Memory = Readonly<Record<'RSS' | 'PSS', number>>;
 
-/** The memory of all our processes on a host with one task, a network and a published port, beside that of 0.5.0. */
+/** The memory of all our processes on a host with one task, a network and a published port, beside that of the previous release. */
 export async function measureIdleMemory(lab: Lab): Promise<readonly Row[]> {
   const [earlier, present] = [await startHosts(lab, installEarlier), await startHosts(lab, installPresent)];
   await delay(IDLE_MS);
@@ -29,7 +29,7 @@ export async function measureIdleMemory(lab: Lab): Promise<readonly Row[]> {
     for (const kind of ['RSS', 'PSS'] as const) {
       const name = `memory: idle ${role}, ${kind}`;
       rows.push({ name, value: now[kind], unit: 'MB' });
-      rows.push({ name: `${name} above 0.5.0`, value: now[kind] - before[kind], unit: 'MB' });
+      rows.push({ name: `${name} above the previous release`, value: now[kind] - before[kind], unit: 'MB' });
     }
   }
   return rows;

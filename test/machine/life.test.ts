@@ -215,8 +215,8 @@ onSystemd('the life of the packages', () => {
     filesBefore = await programFiles();
   });
 
-  it('begins with a swarm that release 0.9.0 has set up from npm', async () => {
-    const release = (await installEarlier(lab, '0.9.0')).replace('/bin/swarmd', '');
+  it('begins with a swarm that the previous release has set up from npm', async () => {
+    const release = (await installEarlier(lab)).replace('/bin/swarmd', '');
     for (const part of ['bin', 'dist', 'package.json']) {
       cpSync(`${release}/${part}`, machine.path(`/tmp/release/${part}`), { recursive: true });
     }

@@ -11,7 +11,7 @@ const RUNNING = 'readlink /proc/$(systemctl show --value --property MainPID swar
 /** The servers see this machine's /opt, where a checkout may change during the test. */
 const PROGRAM_FILES = "ls /opt; find /usr/bin /usr/local /usr/share /etc/systemd -iname '*swarm[dck]*' | sort";
 
-onServers('swarmctl node upgrade, for a swarm that release 0.9.0 has set up from npm', () => {
+onServers('swarmctl node upgrade, for a swarm that the previous release has set up from npm', () => {
   const servers = useServers(3);
   const { nodes } = servers;
   const [node1, node2, node3] = nodes as [SystemdMachine, SystemdMachine, SystemdMachine];
@@ -27,7 +27,7 @@ onServers('swarmctl node upgrade, for a swarm that release 0.9.0 has set up from
   beforeAll(async () => {
     await servers.start(true);
     filesBefore = await node3.ok(PROGRAM_FILES);
-    const release = (await installEarlier(servers.lab, '0.9.0')).replace('/bin/swarmd', '');
+    const release = (await installEarlier(servers.lab)).replace('/bin/swarmd', '');
     for (const node of nodes) {
       for (const part of ['bin', 'dist', 'package.json']) {
         cpSync(`${release}/${part}`, node.path(`/tmp/release/${part}`), { recursive: true });

@@ -43,7 +43,7 @@ const SEEDS = (process.env['FOLDER_REAL_SEEDS'] ?? '1,2,3').split(',').map(Numbe
 
 const NEEDED = { ...MACHINES, newestClients: true, newestEngine: true, compose5: true, postgres: true };
 
-requires({ ...NEEDED, release: '0.11.0' })('the folders of a Compose project', () => {
+requires({ ...NEEDED, earlierRelease: true })('the folders of a Compose project', () => {
   const lab = useLab();
   let [m1, w1] = [] as unknown as [OurMachine, OurMachine];
   let home: string;
@@ -185,11 +185,11 @@ requires({ ...NEEDED, release: '0.11.0' })('the folders of a Compose project', (
     expect(await write()).toBe('1000\n'.repeat(4));
   });
 
-  it('keeps the files and the tasks of a project that release 0.11.0 has deployed', {
+  it('keeps the files and the tasks of a project that the previous release has deployed', {
     ...LONG,
     timeout: 900_000,
   }, async () => {
-    const earlier = await installEarlier(lab, '0.11.0');
+    const earlier = await installEarlier(lab);
     const old = await addSwarmd(lab, await startMachine(lab, await lab.network(), 'old'), [], earlier);
     await old.docker.ok(words(`swarm init --advertise-addr ${old.address}`));
     await run(home, `docker context create old --docker host=unix://${old.swarmd.socketPath}`);

@@ -19,7 +19,7 @@ const PLAIN = '-q --no-resolve-image --stop-signal KILL --update-monitor 1s -l c
 const FILE = '/srv/data/file';
 const SERVICES = ['notes_old', 'notes_new'];
 
-requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
+requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
   "an image's VOLUME that the manager does not know",
   () => {
     const lab = useLab();
@@ -68,7 +68,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       docker.ok(['commit', '--change', 'VOLUME /srv/data', await docker.ok(words('create busybox true')), IMAGE]);
 
     beforeAll(async () => {
-      const [network, earlier] = [await lab.network(), await installEarlier(lab, '0.11.0')];
+      const [network, earlier] = [await lab.network(), await installEarlier(lab)];
       m1 = await Host.start(lab, 'm1', await network.namespace(), earlier);
       w1 = await Host.start(lab, 'w1', await network.namespace(), earlier);
       await createImage(w1);
@@ -84,7 +84,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.11.0' })(
       await inTask('notes_old', `echo notes_old >${FILE}; head -c 40000000 /dev/zero >/stray`);
     }, HEAVY.timeoutMs);
 
-    it('is recorded after an upgrade and in a new service, and replaces no task', async () => {
+    it('stays recorded in an upgrade and in a new service, and replaces no task', async () => {
       const container = await containerOf('notes_old');
       for (const host of [w1, m1]) {
         await host.swarmd.stop();

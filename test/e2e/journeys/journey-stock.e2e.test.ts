@@ -15,7 +15,7 @@ import { requires } from '../../support/runner/requirements.js';
 import { BRISK, nodeIs, nodes } from '../../support/lab/swarm.js';
 import { STOCK_ELECTION } from '../../support/lab/test-swarm.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
-import { installEarlier, LAST_RELEASE } from '../../support/traffic/builds.js';
+import { installEarlier } from '../../support/traffic/builds.js';
 import { containerPids } from '../../support/traffic/host.js';
 import { pagesDuring, visit, waitForPage } from '../../support/proxy/visitors.js';
 
@@ -26,7 +26,7 @@ const WEB = 'echo "$(cat /run/secrets/version): $(wget -qO- "http://store/?$QUER
 const SERVE = `mkdir /www/cgi-bin; echo "$0" >/www/cgi-bin/index.cgi; chmod +x /www/cgi-bin/index.cgi
   trap exit TERM; httpd -f -h /www & wait`;
 
-requires({ ...MACHINES, release: LAST_RELEASE })('an application in a swarm of stock Docker', () => {
+requires({ ...MACHINES, earlierRelease: true })('an application in a swarm of stock Docker', () => {
   const lab = useLab();
   const step = useSteps();
   let stock: Machine;
@@ -62,7 +62,7 @@ requires({ ...MACHINES, release: LAST_RELEASE })('an application in a swarm of s
   }
 
   beforeAll(async () => {
-    const [network, earlier] = await Promise.all([lab.network(), installEarlier(lab, LAST_RELEASE)]);
+    const [network, earlier] = await Promise.all([lab.network(), installEarlier(lab)]);
     [stock, ours] = await Promise.all([
       startMachine(lab, network, 'stock'),
       startMachine(lab, network, 'ours').then((machine) => addSwarmd(lab, machine, [], earlier)),

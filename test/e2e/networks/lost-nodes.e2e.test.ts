@@ -25,139 +25,145 @@ const REQUESTS = 12;
 const TEN_MINUTES = { timeoutMs: 600_000 };
 const LONG = { timeout: 900_000 };
 
-requires({ root: true, dockerd: true, netns: true, cli: true })('nodes that are down or removed', () => {
-  const lab = useLab();
-  let manager: Host;
-  let current: Host;
-  let older: Host;
-  let stock: PlacedEngine;
-  let docker: DockerCli;
+requires({ root: true, dockerd: true, netns: true, cli: true, earlierRelease: true })(
+  'nodes that are down or removed',
+  () => {
+    const lab = useLab();
+    let manager: Host;
+    let current: Host;
+    let older: Host;
+    let stock: PlacedEngine;
+    let docker: DockerCli;
 
-  const urlAt = ({ namespace }: Host): string => `http://${namespace.address}:${PORT}/`;
-  const create = (name: string, flags: string, text: string): Promise<string> =>
-    docker.ok([
-      ...words(`service create --detach --no-resolve-image --name ${name} --network back ${flags}`),
-      ...BRISK,
-      ...site(text),
-    ]);
-  /** Runs probes in the task of `client` on this engine. */
-  const probe = async (engine: DockerCli, command: string): Promise<string> =>
-    (await runInside(engine, { service: 'client' }, ['sh', '-c', `${PROBES}\n${command}`]))?.stdout.trim() ??
-    'no client';
-  const addressCount = (engine: DockerCli, name: string): Promise<string> =>
-    probe(engine, `address ${name} | tr ' ' '\\n' | grep -c '^10\\.'`);
-  const pagesAt = async (host: Host): Promise<readonly string[]> => {
-    const pages = new Set<string>();
-    for (let count = 0; count < REQUESTS; count++) pages.add((await visit(urlAt(host))).trim());
-    return [...pages].sort();
-  };
-  const findings = async (): Promise<readonly Finding[]> => {
-    const { stdout } = await runCommand(
-      SWARMCTL,
-      words(`--socket ${manager.swarmd.controlSocket} cluster doctor --json`),
-      HEAVY,
-    );
-    return (JSON.parse(stdout) as { findings: Finding[] }).findings.filter(
-      ({ code }) => code === 'removed-node-active',
-    );
-  };
+    const urlAt = ({ namespace }: Host): string => `http://${namespace.address}:${PORT}/`;
+    const create = (name: string, flags: string, text: string): Promise<string> =>
+      docker.ok([
+        ...words(`service create --detach --no-resolve-image --name ${name} --network back ${flags}`),
+        ...BRISK,
+        ...site(text),
+      ]);
+    /** Runs probes in the task of `client` on this engine. */
+    const probe = async (engine: DockerCli, command: string): Promise<string> =>
+      (await runInside(engine, { service: 'client' }, ['sh', '-c', `${PROBES}\n${command}`]))?.stdout.trim() ??
+      'no client';
+    const addressCount = (engine: DockerCli, name: string): Promise<string> =>
+      probe(engine, `address ${name} | tr ' ' '\\n' | grep -c '^10\\.'`);
+    const pagesAt = async (host: Host): Promise<readonly string[]> => {
+      const pages = new Set<string>();
+      for (let count = 0; count < REQUESTS; count++) pages.add((await visit(urlAt(host))).trim());
+      return [...pages].sort();
+    };
+    const findings = async (): Promise<readonly Finding[]> => {
+      const { stdout } = await runCommand(
+        SWARMCTL,
+        words(`--socket ${manager.swarmd.controlSocket} cluster doctor --json`),
+        HEAVY,
+      );
+      return (JSON.parse(stdout) as { findings: Finding[] }).findings.filter(
+        ({ code }) => code === 'removed-node-active',
+      );
+    };
 
-  beforeAll(async () => {
-    const network = await lab.network();
-    const start = async (name: string, swarmd: string): Promise<Host> =>
-      Host.start(lab, name, await network.namespace(), swarmd);
-    [manager, current, older, [stock]] = await Promise.all([
-      start('manager', SWARMD),
-      start('current', SWARMD),
-      installEarlier(lab, '0.14.0').then((swarmd) => start('older', swarmd)),
-      startEngines(lab, network, ['stock']),
-    ]);
-    ({ docker } = manager);
-    await docker.ok(['swarm', 'init', '--advertise-addr', manager.namespace.address]);
-    const token = await docker.ok(words('swarm join-token --quiet worker'));
-    for (const worker of [current, older, stock]) {
-      await worker.docker.ok(words(`swarm join --token ${token} ${manager.namespace.address}:2377`));
-      await nodeIs(docker, worker.name, 'Ready');
-    }
-    await docker.ok(words('network create --driver overlay back'));
-    await create('client', '--mode global', 'client');
-    await create('api', `--mode global --publish ${PORT}:80 --env V=old --update-parallelism 0`, '$V');
-    for (const name of ['client', 'api']) await converged(docker, name, 4, HEAVY);
-    await eventually(async () => expect(await addressCount(docker, 'tasks.api')).toBe('4'), HEAVY);
-  }, LONG.timeout);
+    beforeAll(async () => {
+      const network = await lab.network();
+      const start = async (name: string, swarmd: string): Promise<Host> =>
+        Host.start(lab, name, await network.namespace(), swarmd);
+      [manager, current, older, [stock]] = await Promise.all([
+        start('manager', SWARMD),
+        start('current', SWARMD),
+        installEarlier(lab).then((swarmd) => start('older', swarmd)),
+        startEngines(lab, network, ['stock']),
+      ]);
+      ({ docker } = manager);
+      await docker.ok(['swarm', 'init', '--advertise-addr', manager.namespace.address]);
+      const token = await docker.ok(words('swarm join-token --quiet worker'));
+      for (const worker of [current, older, stock]) {
+        await worker.docker.ok(words(`swarm join --token ${token} ${manager.namespace.address}:2377`));
+        await nodeIs(docker, worker.name, 'Ready');
+      }
+      await docker.ok(words('network create --driver overlay back'));
+      await create('client', '--mode global', 'client');
+      await create('api', `--mode global --publish ${PORT}:80 --env V=old --update-parallelism 0`, '$V');
+      for (const name of ['client', 'api']) await converged(docker, name, 4, HEAVY);
+      await eventually(async () => expect(await addressCount(docker, 'tasks.api')).toBe('4'), HEAVY);
+    }, LONG.timeout);
 
-  it('get no requests for tasks that an update has replaced while their swarmd is down', LONG, async () => {
-    await docker.ok(['swarm', 'update', ...SHORT_HEARTBEAT]);
-    await eventually(async () => expect(await pagesAt(manager)).toEqual(['old']), HEAVY);
-    const pages = await pagesDuring([manager, current, older].map(urlAt), async () => {
-      await Promise.all([current.swarmd.stop(), older.swarmd.kill()]);
-      for (const { name } of [current, older]) await nodeIs(docker, name, 'Down', HEAVY);
-      await eventually(async () => expect(await addressCount(docker, 'tasks.api')).toBe('2'));
+    it('get no requests for tasks that an update has replaced while their swarmd is down', LONG, async () => {
+      await docker.ok(['swarm', 'update', ...SHORT_HEARTBEAT]);
+      await eventually(async () => expect(await pagesAt(manager)).toEqual(['old']), HEAVY);
+      const pages = await pagesDuring([manager, current, older].map(urlAt), async () => {
+        await Promise.all([current.swarmd.stop(), older.swarmd.kill()]);
+        for (const { name } of [current, older]) await nodeIs(docker, name, 'Down', HEAVY);
+        await eventually(async () => expect(await addressCount(docker, 'tasks.api')).toBe('2'));
+      });
+      expect(pages).toEqual(['old\n']);
+      await docker.ok(words('swarm update --dispatcher-heartbeat 5s'));
+      await docker.ok(words('service update --detach --no-resolve-image --env-add V=new api'));
+      await eventually(async () => expect(await pagesAt(manager)).toEqual(['new']), HEAVY);
+      for (const host of [current, older]) expect((await host.containers()).size).toBe(2);
     });
-    expect(pages).toEqual(['old\n']);
-    await docker.ok(words('swarm update --dispatcher-heartbeat 5s'));
-    await docker.ok(words('service update --detach --no-resolve-image --env-add V=new api'));
-    await eventually(async () => expect(await pagesAt(manager)).toEqual(['new']), HEAVY);
-    for (const host of [current, older]) expect((await host.containers()).size).toBe(2);
-  });
 
-  it('get none for a removed service whose port and name others have now', LONG, async () => {
-    await docker.ok(words('service rm api'));
-    await create('shop', `--mode global --publish ${PORT}:80`, 'shop');
-    await create('api', '--constraint node.hostname==stock', 'second');
-    await eventually(async () => {
-      expect(await pagesAt(manager)).toEqual(['shop']);
-      expect([await addressCount(docker, 'api'), await addressCount(docker, 'tasks.api')]).toEqual(['1', '1']);
-      expect(await probe(docker, 'for i in 1 2 3 4; do page $(address api); done | sort -u')).toBe('second');
-    }, HEAVY);
-    for (const host of [current, older]) await host.swarmd.startActive();
-    for (const name of ['client', 'shop']) await converged(docker, name, 4, HEAVY);
-    await eventually(async () => {
-      expect(await addressCount(docker, 'tasks.shop')).toBe('4');
-      for (const host of [manager, older]) expect(await pagesAt(host)).toEqual(['shop']);
-    }, HEAVY);
-  });
-
-  it('stop their tasks after a removal, and lose their keys, without a lost request', LONG, async () => {
-    const stolen = await keysOf(current);
-    const pages = await pagesDuring([manager, older].map(urlAt), async () => {
-      await docker.ok(words('node rm --force current'));
+    it('get none for a removed service whose port and name others have now', LONG, async () => {
+      await docker.ok(words('service rm api'));
+      await create('shop', `--mode global --publish ${PORT}:80`, 'shop');
+      await create('api', '--constraint node.hostname==stock', 'second');
       await eventually(async () => {
-        expect(await current.docker.ok(['info', '--format', '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}'])).toMatch(
-          /^error: this node was removed from its swarm/,
-        );
-        expect([[...(await current.containers())], current.networkPids()]).toEqual([[], []]);
+        expect(await pagesAt(manager)).toEqual(['shop']);
+        expect([await addressCount(docker, 'api'), await addressCount(docker, 'tasks.api')]).toEqual(['1', '1']);
+        expect(await probe(docker, 'for i in 1 2 3 4; do page $(address api); done | sort -u')).toBe('second');
       }, HEAVY);
+      for (const host of [current, older]) await host.swarmd.startActive();
+      for (const name of ['client', 'shop']) await converged(docker, name, 4, HEAVY);
       await eventually(async () => {
-        for (const host of [manager, older])
-          expect((await keysOf(host)).filter((key) => stolen.includes(key))).toEqual([]);
-      }, TEN_MINUTES);
+        expect(await addressCount(docker, 'tasks.shop')).toBe('4');
+        for (const host of [manager, older]) expect(await pagesAt(host)).toEqual(['shop']);
+      }, HEAVY);
     });
-    expect(pages).toEqual(['shop\n']);
-    // With the new keys, the gossip still passes in all directions.
-    await create('later', '--mode global', 'later');
-    await eventually(async () => {
-      for (const one of [manager, older, stock]) expect(await addressCount(one.docker, 'tasks.later')).toBe('3');
-    }, HEAVY);
-    expect(await findings()).toEqual([]);
-  });
 
-  it('are ignored and named if they go on after a removal, and may join again', LONG, async () => {
-    await docker.ok(words('node rm --force older'));
-    await eventually(async () => expect(await findings()).toMatchObject([{ subject: 'older' }]), HEAVY);
-    expect(await addressCount(docker, 'tasks.shop')).toBe('2');
-    expect((await older.containers()).size).toBe(3);
-    const token = await docker.ok(words('swarm join-token --quiet worker'));
-    for (const host of [current, older]) {
-      await host.docker.ok(words('swarm leave --force'), HEAVY);
-      await host.docker.ok(words(`swarm join --token ${token} ${manager.namespace.address}:2377`));
-    }
-    await eventually(async () => {
-      expect(await addressCount(docker, 'tasks.shop')).toBe('4');
+    it('stop their tasks after a removal, and lose their keys, without a lost request', LONG, async () => {
+      const stolen = await keysOf(current);
+      const pages = await pagesDuring([manager, older].map(urlAt), async () => {
+        await docker.ok(words('node rm --force current'));
+        await eventually(async () => {
+          expect(await current.docker.ok(['info', '--format', '{{.Swarm.LocalNodeState}}: {{.Swarm.Error}}'])).toMatch(
+            /^error: this node was removed from its swarm/,
+          );
+          expect([[...(await current.containers())], current.networkPids()]).toEqual([[], []]);
+        }, HEAVY);
+        await eventually(async () => {
+          for (const host of [manager, older])
+            expect((await keysOf(host)).filter((key) => stolen.includes(key))).toEqual([]);
+        }, TEN_MINUTES);
+      });
+      expect(pages).toEqual(['shop\n']);
+      // With the new keys, the gossip still passes in all directions.
+      await create('later', '--mode global', 'later');
+      await eventually(async () => {
+        for (const one of [manager, older, stock]) expect(await addressCount(one.docker, 'tasks.later')).toBe('3');
+      }, HEAVY);
       expect(await findings()).toEqual([]);
-    }, HEAVY);
-  });
-});
+    });
+
+    it('are ignored and named if they go on after a removal, and may join again', LONG, async () => {
+      // Without its swarmd, nothing on the node learns of the removal.
+      await older.swarmd.kill();
+      await docker.ok(words('node rm --force older'));
+      await eventually(async () => expect(await findings()).toMatchObject([{ subject: 'older' }]), HEAVY);
+      expect(await addressCount(docker, 'tasks.shop')).toBe('2');
+      expect((await older.containers()).size).toBe(3);
+      await older.swarmd.start();
+      const token = await docker.ok(words('swarm join-token --quiet worker'));
+      for (const host of [current, older]) {
+        await host.docker.ok(words('swarm leave --force'), HEAVY);
+        await host.docker.ok(words(`swarm join --token ${token} ${manager.namespace.address}:2377`));
+      }
+      await eventually(async () => {
+        expect(await addressCount(docker, 'tasks.shop')).toBe('4');
+        expect(await findings()).toEqual([]);
+      }, HEAVY);
+    });
+  },
+);
 
 requires(PROXY_LAB)('a node that is down behind the proxy', () => {
   const lab = useLab();

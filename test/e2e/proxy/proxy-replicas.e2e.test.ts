@@ -21,7 +21,7 @@ const HOST = 'com.swarmkit.host';
 const SHOP = 'http://shop.test';
 const CLIENTS = 20;
 
-requires({ ...PROXY_LAB, release: '0.12.0' })('replicas behind the proxy on three nodes', () => {
+requires({ ...PROXY_LAB, earlierRelease: true })('replicas behind the proxy on three nodes', () => {
   const lab = useLab();
   const step = useSteps();
   let swarm: ProxyLab;
@@ -63,19 +63,21 @@ requires({ ...PROXY_LAB, release: '0.12.0' })('replicas behind the proxy on thre
   }
 
   beforeAll(async () => {
-    swarm = await ProxyLab.start(lab, ['manager', 'worker', 'worker'], [], await installEarlier(lab, '0.12.0'));
+    swarm = await ProxyLab.start(lab, ['manager', 'worker', 'worker'], [], await installEarlier(lab));
     await swarm.enable();
     await swarm.createSite('shop', `-l ${HOST}=shop.test:8080 -l ${HOST}.https=false`, 3);
     await eventually(async () => expect(await swarm.swarmctl('proxy status')).toContain('Nodes: n1, n2, n3\n'), HEAVY);
   }, STEP_TIMEOUT_MS);
 
-  step('lose no request in the upgrade from 0.12.0, nor in an update halfway through it', async () => {
+  step('lose no request in the upgrade from the previous release, nor in an update halfway through it', async () => {
     const proxies = () => swarm.docker('service ps --quiet swarm-proxy');
     const before = await proxies();
     await expectNoLoss('an upgrade of a worker and the leader', () =>
       upgrade(hostAt(1)).then(() => upgrade(hostAt(0))),
     );
-    await expectNoLoss('an update with a node of 0.12.0', () => swarm.swarmctl('service update shop --force'));
+    await expectNoLoss('an update with a node of the previous release', () =>
+      swarm.swarmctl('service update shop --force'),
+    );
     await expectNoLoss('the upgrade of the last node', () => upgrade(hostAt(2)));
     expect(await proxies()).toBe(before);
   });

@@ -4,9 +4,10 @@ import { beforeAll, describe, expect, it } from 'vitest';
 
 import { useLab } from '../../support/lab/lab.js';
 import { callSurface } from '../../support/releases/call-surface.js';
+import { EARLIER_RELEASE } from '../../support/releases/commits.js';
 import { commandSurface } from '../../support/releases/command-surface.js';
 import { messagesTakenAway, methodsIn, writeMessages } from '../../support/releases/message-surface.js';
-import { recordedReleases, RELEASES, withoutCorrections } from '../../support/releases/releases.js';
+import { RELEASES, withoutCorrections } from '../../support/releases/releases.js';
 
 const lab = useLab();
 const messages = `${lab.directory}/messages.binpb`;
@@ -19,9 +20,9 @@ beforeAll(async () => {
   calls = new Set(await callSurface(lab, methodsIn(messages)));
 });
 
-describe.each(recordedReleases())('programs written against %s', (release) => {
+describe('programs written against the previous release', () => {
   const takenAway = (file: string, present: ReadonlySet<string>): string => {
-    const recorded = readFileSync(`${RELEASES}${release}/${file}`, 'utf8').trimEnd().split('\n');
+    const recorded = readFileSync(`${RELEASES}${EARLIER_RELEASE}/${file}`, 'utf8').trimEnd().split('\n');
     return withoutCorrections(recorded.filter((line) => !present.has(line))).join('\n');
   };
 
@@ -34,7 +35,7 @@ describe.each(recordedReleases())('programs written against %s', (release) => {
   });
 
   it('find every protobuf message unchanged', async () => {
-    const changed = await messagesTakenAway(`${RELEASES}${release}/messages.binpb.gz`, messages);
+    const changed = await messagesTakenAway(`${RELEASES}${EARLIER_RELEASE}/messages.binpb.gz`, messages);
     expect(withoutCorrections(changed).join('\n'), 'taken away').toBe('');
   });
 });

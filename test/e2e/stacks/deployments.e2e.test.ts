@@ -17,7 +17,7 @@ import { HEAVY } from '../../support/runner/time-limits.js';
 import { installEarlier } from '../../support/traffic/builds.js';
 import { Host } from '../../support/traffic/host.js';
 
-/** The first test may have to build 0.9.0. */
+/** The first test may have to build the previous release. */
 const LONG = { timeout: 420_000 };
 
 const HEALTH = { test: 'test -e /tmp/ready', interval: '1s', retries: 300 };
@@ -28,7 +28,7 @@ const server = (first = 'true') => [
   `trap exit TERM; ${first} && touch /tmp/ready && { sleep 9999 & wait; }`,
 ];
 
-requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments with real programs', () => {
+requires({ ...MACHINES, newestClients: true, earlierRelease: true })('deployments with real programs', () => {
   const lab = useLab();
   const home = lab.makeDirectory();
   const gate = lab.makeDirectory();
@@ -37,7 +37,7 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
   let environment: Record<string, string>;
 
   beforeAll(async () => {
-    earlier = await installEarlier(lab, '0.9.0');
+    earlier = await installEarlier(lab);
     host = await Host.start(lab, 'm1', await (await lab.network()).namespace(), earlier);
     await host.docker.ok(words(`swarm init --advertise-addr ${host.namespace.address}`));
     await symlink(NEWEST_CLI, `${home}/docker`);
@@ -110,19 +110,23 @@ requires({ ...MACHINES, newestClients: true, release: '0.9.0' })('deployments wi
   const taskOf = async (name: string) => (await runningTasks(host.docker, `shop_${name}`)).map(({ ID }) => ID);
   const runningVersion = async () => /^VERSION=(.*)/m.exec(await start('task exec shop_web.1 env').ends(0))?.[1];
 
-  it('restarts nothing that 0.9.0 has deployed, under its leader and after the upgrade', LONG, async () => {
-    const first = await checkout('1');
-    await start('stack deploy shop --yes', first, { program: earlier.replace(/swarmd$/, 'swarmctl') }).ends(0);
-    const tasks = [await taskOf('db'), await taskOf('web')];
-    expect(await deploy(first).ends(0)).toMatch(/shop is deployed\n/);
+  it(
+    'restarts nothing that the previous release has deployed, under its leader and after the upgrade',
+    LONG,
+    async () => {
+      const first = await checkout('1');
+      await start('stack deploy shop --yes', first, { program: earlier.replace(/swarmd$/, 'swarmctl') }).ends(0);
+      const tasks = [await taskOf('db'), await taskOf('web')];
+      expect(await deploy(first).ends(0)).toMatch(/shop is deployed\n/);
 
-    host.install(SWARMD);
-    await host.swarmd.stop();
-    await host.swarmd.startActive();
-    await nodeIs(host.docker, 'm1', 'Ready');
-    expect(await deploy(first).ends(0)).toContain('shop is deployed, as revision');
-    expect([await taskOf('db'), await taskOf('web')]).toEqual(tasks);
-  });
+      host.install(SWARMD);
+      await host.swarmd.stop();
+      await host.swarmd.startActive();
+      await nodeIs(host.docker, 'm1', 'Ready');
+      expect(await deploy(first).ends(0)).toContain('shop is deployed, as revision');
+      expect([await taskOf('db'), await taskOf('web')]).toEqual(tasks);
+    },
+  );
 
   it('says that the site is down, and its command goes back', LONG, async () => {
     const web = { healthcheck: undefined, command: ['sh', '-c', 'echo no such table; exit 1'] };

@@ -2,7 +2,7 @@ import { expect, it, vi } from 'vitest';
 
 import { TemporaryError } from '../../../src/agent/exec/index.js';
 import type { SimMachine } from '../../../src/sim/machine.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { filesOf, RestoreSwarm } from './restore-swarm.js';
 
 /** Each returns the function that ends it. */
@@ -29,13 +29,6 @@ async function hindered(obstacle: (machine: SimMachine) => () => unknown) {
   const clear = obstacle(swarm.home);
   await swarm.cluster.step(60_000);
   return { swarm, command, clear };
-}
-
-async function restartAs(release: string, { cluster }: RestoreSwarm, machine: SimMachine): Promise<void> {
-  await cluster.stop(machine);
-  machine.program = earlierProgram(release);
-  cluster.start(machine);
-  await cluster.step(10_000);
 }
 
 it.each(Object.entries(OBSTACLES))('a restore keeps its download and waits: %s', async (reason, obstacle) => {
@@ -101,20 +94,20 @@ it('the restore of a stack waits for an engine to say whether a volume is lost',
   expect((await command.end()).out).toContain('shop_pg is restored on w2');
 });
 
-it.each(['present', '0.11.0'])(
-  'data assign takes no silent engine for an older node, with release %s',
-  async (release) => {
-    const swarm = await RestoreSwarm.start();
-    if (release !== 'present') await restartAs(release, swarm, swarm.spare);
-    stopEngine(swarm.spare);
-    const { code, err } = await swarm.run('data assign shop_pg --node w3 --yes');
-    expect([code, err, swarm.machineOf('shop_pg').name]).toEqual([1, expect.stringContaining('does not answer'), 'w2']);
-  },
-);
-
-it.each(['0.5.0', '0.9.0'])('data assign works with a node of release %s, which has no stamps', async (release) => {
+it('data assign takes no silent engine for a stock node', async () => {
   const swarm = await RestoreSwarm.start();
-  await restartAs(release, swarm, swarm.spare);
+  stopEngine(swarm.spare);
+  const { code, err } = await swarm.run('data assign shop_pg --node w3 --yes');
+  expect([code, err, swarm.machineOf('shop_pg').name]).toEqual([1, expect.stringContaining('does not answer'), 'w2']);
+});
+
+it('data assign works with a stock node, which has no stamps', async () => {
+  const swarm = await RestoreSwarm.start();
+  const { cluster, spare } = swarm;
+  await cluster.stop(spare);
+  spare.program = STOCK;
+  cluster.start(spare);
+  await cluster.step(10_000);
   await swarm.succeed('data assign shop_pg --node w3 --yes');
   expect(swarm.machineOf('shop_pg').name).toBe('w3');
 });

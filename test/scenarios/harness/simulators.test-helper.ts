@@ -41,7 +41,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   snapshots: runQuorumSnapshots,
   histories: runTwoHistories,
   scenario: runScenario,
-  upgrades: (options) => runQuorumScenario({ ...options, ...VERBOSE, earlier: (earlier ??= earlierProgram('0.1.0')) }),
+  upgrades: (options) => runQuorumScenario({ ...options, ...VERBOSE, earlier: (earlier ??= earlierProgram()) }),
   rollouts: runRollout,
   automation: runAutomation,
   mistakes: runMistakes,

@@ -10,7 +10,7 @@ import { createClient } from '../../../src/rpc/index.js';
 import type { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { QuorumWorld } from '../quorum/quorum-world.js';
 
 const CALL = { signal: NEVER };
@@ -74,7 +74,7 @@ describe('alerts in a cluster', () => {
 
   it('come from the lowest reachable id under a leader that knows none', async () => {
     const { world, cluster } = await withTarget(2);
-    cluster.program = earlierProgram('0.5.0');
+    cluster.program = STOCK;
     const earlier = cluster.addPeerManager();
     await cluster.step(5_000);
     await handOver(cluster, earlier);

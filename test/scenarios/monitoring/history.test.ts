@@ -14,7 +14,7 @@ import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET, PRESENT, type Program, type SimMachine } from '../../../src/sim/machine.js';
 import { isCronJob } from '../../../src/specs/job-kinds.js';
 import { by } from '../../../src/store/index.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { imageOf, operated } from '../harness/operated-swarm.js';
 import { RestoreSwarm } from '../backups/restore-swarm.js';
 
@@ -213,19 +213,15 @@ describe('the history', () => {
     ]);
   });
 
-  it('is recorded by one follower under an older leader', async () => {
-    const { cluster, managers, run, service, entries, addAlert } = await start(
-      earlierProgram('0.12.0'),
-      PRESENT,
-      PRESENT,
-    );
+  it('is recorded by one follower under a stock leader', async () => {
+    const { cluster, managers, run, service, entries, addAlert } = await start(STOCK, PRESENT, PRESENT);
     await cluster.step(3_000);
     await service('create --name web --image web');
     await cluster.step(5_000);
     for (const one of managers.slice(1))
       expect((await entries(one)).filter(({ what }) => what === 'web was created')).toHaveLength(1);
     expect((await run('cluster history')).err).toContain('keeps no history');
-    expect((await addAlert('pulse', '--heartbeat 1m')).err).toContain('cannot add a heartbeat');
+    expect((await addAlert('pulse', '--heartbeat 1m')).err).toContain('runs stock Docker');
   });
 });
 

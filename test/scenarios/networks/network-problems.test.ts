@@ -5,8 +5,7 @@ import { NEVER } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET, PRESENT, type SimMachine } from '../../../src/sim/machine.js';
-import { recordedReleases } from '../../support/releases/releases.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { QuorumWorld } from '../quorum/quorum-world.js';
 
 const AT_LEADER = 'swarm_node_network_problems';
@@ -159,8 +158,8 @@ describe('a network problem of a node', () => {
     expect(out).toContain('  why: only 50 of them are listed');
   });
 
-  it.each(recordedReleases())('does not disturb a manager of %s, and shows after its upgrade', async (release) => {
-    const { world, cluster, worker, problems } = await troubled(1, earlierProgram(release));
+  it('does not disturb a stock manager, and shows once swarmd leads', async () => {
+    const { world, cluster, worker, problems } = await troubled(1, STOCK);
     const ofFirstSession = [...problems.watchers];
     await world.createService(2);
     await world.step(30_000);

@@ -4,7 +4,7 @@ import type { PathProber } from '../../../src/agent/exec/index.js';
 import { MTU_OPTION } from '../../../src/api/index.js';
 import { aborted } from '../../../src/base/index.js';
 import { PRESENT, type SimMachine } from '../../../src/sim/machine.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { World } from './world.js';
 import { operated, swarm } from '../harness/operated-swarm.js';
 
@@ -131,16 +131,14 @@ describe('the paths between nodes', () => {
 describe('doctor says why it has not checked', () => {
   it('a node', async () => {
     const { cluster, run } = await swarm();
-    const add = (executor: { paths?: PathProber }, program = PRESENT): SimMachine => {
-      cluster.program = program;
+    const add = (executor: { paths?: PathProber }): SimMachine => {
       const worker = cluster.addWorker();
       Object.assign(worker.executor, { usage: () => Promise.reject(new Error('unknown')), ...executor });
       return worker;
     };
-    const [lost] = [add({}), add({}), add({}, earlierProgram('0.5.0'))];
+    const [lost] = [add({}), add({})];
     add({ paths: { probe: (_step, _probes, signal) => aborted(signal).then(() => ({})) } });
-    // Without usage to report, it listens for no requests, like a stock agent.
-    cluster.program = earlierProgram('0.5.0');
+    cluster.program = STOCK;
     cluster.addWorker();
     await cluster.step(5_000);
     expect((await run('cluster doctor')).out).toContain('The swarm is healthy. Some paths were not checked');
@@ -150,14 +148,13 @@ describe('doctor says why it has not checked', () => {
     expect(paths.match(/(?<=not checked: ).*/g)?.sort()).toEqual([
       'm1, w3: swarmd runs no overlay networks there',
       'w2: down',
-      'w4: an older swarmd; upgrade it',
-      'w5: no answer in time',
-      'w6: stock Docker, or a swarmd that is old or not connected',
+      'w4: no answer in time',
+      'w5: stock Docker, or a swarmd that is not connected',
     ]);
   });
 
   it('under a leader that does not know the call', async () => {
-    const { cluster, run } = await swarm(2, earlierProgram('0.5.0'));
+    const { cluster, run } = await swarm(2, STOCK);
     cluster.program = PRESENT;
     const follower = cluster.addPeerManager();
     await cluster.step(10_000);

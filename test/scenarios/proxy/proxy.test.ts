@@ -282,17 +282,11 @@ describe('basic auth', () => {
     );
   });
 
-  it('is refused while a manager would ignore it', async () => {
-    const { cluster, create, install } = await withSecret(3);
-    await install(cluster.serving.find((one) => one !== cluster.manager) ?? cluster.manager, earlierProgram('0.11.0'));
-    expect((await create('shop_web', 'shop.test:8080', AUTH)).err).toContain('without a password: upgrade or demote');
-  });
-
   it('stays in force while this release and the previous one lead in turn', async () => {
     const { cluster, create, file, install, routes } = await withSecret();
     const { manager } = cluster;
     await create('shop_web', 'shop.test:8080', AUTH);
-    for (const program of [earlierProgram('0.15.0'), manager.program, earlierProgram('0.15.0')]) {
+    for (const program of [earlierProgram(), manager.program, earlierProgram()]) {
       await install(manager, program);
       const router = Object.values(file()?.routers ?? {}).find(({ entryPoints }) => entryPoints.includes('https'));
       expect(router?.middlewares?.join()).toMatch(/^auth-/);

@@ -104,14 +104,9 @@ class QuorumScenario {
     this.#random = this.cluster.random.fork();
     const manager = (): SimMachine | undefined => this.#pick(this.cluster.serving);
     this.#operator = new Operator(this.cluster, acknowledged, manager);
-    const isExpected = (error: unknown): boolean => isRefusal(error) || this.#upgrades?.excuses(error) === true;
-    this.#managing = new QuorumOperator(this.cluster, manager, isExpected);
+    this.#managing = new QuorumOperator(this.cluster, manager, isRefusal);
     this.#registers = new Registers(this.cluster);
-    this.#starts = new StartOfNodes(
-      this.cluster,
-      (machine, error) =>
-        this.#upgrades?.excusesEnd(machine, error) === true || this.#damage.excusesEnd(machine, error),
-    );
+    this.#starts = new StartOfNodes(this.cluster, (machine, error) => this.#damage.excusesEnd(machine, error));
     this.#clocks = new ClockFaults(this.cluster, options.seed);
     this.#faults = new MachineFaults(this.cluster, (machine) => this.#starts.start(machine), options.seed);
     this.#damage = new LogDamage(this.cluster, (machine) => this.#starts.start(machine), options.seed);
@@ -417,7 +412,6 @@ class QuorumScenario {
       machine.atDiskOperation(undefined);
       machine.diskSlowness = 1;
     }
-    if (this.#moved !== undefined) this.#upgrades?.afterMoveOf(this.#moved);
     await this.#until(() => cluster.leader !== undefined, 'a leader', 120_000);
     for (const nodeId of this.#lost) await this.#wait(this.#forgetLost(nodeId, 'insist'));
     for (const { id } of this.#nodes()) {

@@ -5,18 +5,18 @@ import { NEVER } from '../../../src/base/index.js';
 import { diagnose } from '../../../src/features/operator/manager/diagnose.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { QuorumOperator, setRole } from './quorum-operator.js';
 import { runQuorumSnapshots, SnapshotWorld, type Gap } from './quorum-snapshots.js';
 
 const GAP: Gap = { secrets: 60, elections: 0 };
 
 /** The two older snapshots have stored a change, and the newer one has just started. */
-async function forked(gap = GAP, earlier?: 'older' | 'newer', writes = 1): Promise<SnapshotWorld> {
+async function forked(gap = GAP, stock?: 'older' | 'newer'): Promise<SnapshotWorld> {
   const world = await new SnapshotWorld(1).restore(3, gap);
-  if (earlier !== undefined) for (const machine of world[earlier]) machine.program = earlierProgram('0.11.0');
+  if (stock !== undefined) for (const machine of world[stock]) machine.program = STOCK;
   world.restart(world.older);
-  await world.write(writes);
+  await world.write(1);
   world.restart(world.newer);
   await world.cluster.step(3_000);
   return world;
@@ -100,16 +100,12 @@ describe('managers that all go back to disk snapshots of different times', { tim
     expect(world.secrets()).toHaveLength(2);
   });
 
-  it.each([
-    ['is ahead', GAP, 1, 'manager-diverged'],
-    ['has a later term', { ...GAP, elections: 3 }, 1, 'manager-diverged'],
-    ['does not advance', GAP, 89, 'manager-stuck'],
-  ])('name an earlier release that %s, which a demotion and a promotion repair', async (_, gap, writes, code) => {
-    const world = await forked(gap, 'newer', writes);
+  it('name a stock manager that has a later term, which a demotion and a promotion repair', async () => {
+    const world = await forked({ ...GAP, elections: 3 }, 'newer');
     await world.cluster.step(45_000);
     await world.write(1);
     expect(world.refusing).toEqual([]);
-    expect(await findings(world)).toEqual([code]);
+    expect(await findings(world)).toEqual(['manager-diverged', 'stock-managers']);
     const { cluster } = world;
     const operator = new QuorumOperator(cluster, () => cluster.leader);
     for (const role of [NodeRole.WORKER, NodeRole.MANAGER]) {
@@ -117,7 +113,7 @@ describe('managers that all go back to disk snapshots of different times', { tim
       await cluster.step(20_000);
     }
     await world.settle();
-    expect(world.secrets()).toHaveLength(writes + 1);
+    expect(world.secrets()).toHaveLength(2);
   });
 
   it.each([1, 2, 3, 4])('make progress under random restarts (seed %i)', async (seed) => {

@@ -5,8 +5,8 @@ import { withoutDataKeys } from '../../../src/manager/index.js';
 import { forgetMembership } from '../../../src/node/forget-membership.js';
 import { PRESENT, STATE_DIR, type SimMachine, type StartOptions } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
-import { recordedReleases } from '../../support/releases/releases.js';
 import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { damage, DAMAGES, recover, restoreDisk } from './log-damage.js';
 import { removeNode, setRole } from './quorum-operator.js';
 import { QuorumWorld } from './quorum-world.js';
@@ -195,17 +195,17 @@ describe('a manager with a damaged log', () => {
     expect(node.view().refusal).toBeUndefined();
   });
 
-  it.each([...recordedReleases().slice(0, 1), ...recordedReleases().slice(-1)])(
-    'recovers under a leader of release %s',
-    async (release) => {
-      const world = await new World(7, earlierProgram(release)).begin(3, 0);
-      const machine = world.manager(0);
-      machine.program = PRESENT;
-      const old = await world.break(machine);
-      await world.recover(machine);
-      expect(await world.removed()).toEqual([old]);
-    },
-  );
+  it.each([
+    ['stock Docker', () => STOCK],
+    ['the previous release', earlierProgram],
+  ])('recovers under a leader of %s', async (_, program) => {
+    const world = await new World(7, program()).begin(3, 0);
+    const machine = world.manager(0);
+    machine.program = PRESENT;
+    const old = await world.break(machine);
+    await world.recover(machine);
+    expect(await world.removed()).toEqual([old]);
+  });
 });
 
 describe('a manager that goes back to a disk snapshot', () => {

@@ -4,8 +4,8 @@ import { Operator } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
 import { diagnose } from '../../../src/features/operator/manager/diagnose.js';
 import { createClient } from '../../../src/rpc/index.js';
-import { CONTROL_SOCKET, PRESENT, type SimMachine } from '../../../src/sim/machine.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
+import { STOCK } from '../releases/stock-program.js';
 import { ChangingSwarm, refusalOf } from './changing-swarm.js';
 import type { HistoryCase } from './history-cases.js';
 import { recover } from './log-damage.js';
@@ -73,21 +73,15 @@ describe('a forced cluster that meets managers which it never knew', { timeout: 
     },
   );
 
-  it('continues beside those of an earlier release, which the doctor names', async () => {
-    const { swarm, forced, lost } = await forcedAndLost('lost');
-    expect(await findings(swarm, forced)).toContainEqual(expect.stringContaining(lost[0]?.addr ?? ''));
+  it('continues beside stock ones, which the doctor names', async () => {
+    const { swarm, forced, lost } = await forcedAndLost();
+    expect(await findings(swarm, forced)).toContainEqual(expect.stringContaining('another history of this swarm'));
     expect([forced, ...lost].map(refusalOf)).toEqual([undefined, undefined, undefined]);
-  });
-
-  it('is not told that it went back, if an earlier release has forced it', async () => {
-    const { swarm, forced } = await forcedAndLost('forced');
-    expect(refusalOf(forced)).toMatch(TWO_HISTORIES);
-    expect(swarm.leaders).toHaveLength(1);
   });
 });
 
-/** @param earlier who runs an earlier release: the lost managers, or the forced one while it is forced. */
-async function forcedAndLost(earlier: 'lost' | 'forced') {
+/** The lost managers come back with stock Docker. */
+async function forcedAndLost() {
   const swarm = new ChangingSwarm(1);
   const group = await swarm.add([await swarm.begin()], 2);
   const [forced, ...replaced] = group as [SimMachine, ...SimMachine[]];
@@ -97,11 +91,9 @@ async function forcedAndLost(earlier: 'lost' | 'forced') {
   for (const machine of replaced) lost = await swarm.remove(lost, machine);
   await swarm.cluster.step(500);
   swarm.crash(lost, 'machine');
-  const program = earlierProgram('0.13.0');
-  for (const machine of earlier === 'lost' ? lost : [forced]) machine.program = program;
+  for (const machine of lost) machine.program = STOCK;
   await swarm.force(forced);
   swarm.crash([forced], 'process');
-  forced.program = PRESENT;
   swarm.start([forced, ...lost]);
   await swarm.cluster.step(20_000);
   return { swarm, forced, lost };

@@ -1,5 +1,4 @@
-import { errorText, randomInt } from '../../../src/base/index.js';
-import { Node } from '../../../src/node/index.js';
+import { randomInt } from '../../../src/base/index.js';
 import type { SimCluster } from '../../../src/sim/cluster.js';
 import { PRESENT, type Program, type SimMachine } from '../../../src/sim/machine.js';
 import { SeededRandom } from '../../../src/sim/random.js';
@@ -10,13 +9,6 @@ const SHARE = 0.15;
 
 /** Share of replacements that go back to the earlier program. */
 const BACK = 0.2;
-
-/**
- * How far the clock of an earlier program may be ahead. Release 0.1.0 lets a new root begin one day before the leader's
- * clock. Nobody accepts a root that begins in the future, and no later program can change that. The clocks of other
- * machines may stay 10 hours behind.
- */
-const EARLIER_AHEAD_MS_MAX = 13 * 3_600_000;
 
 /** Replaces the earlier program of machines by the current one, one machine at a time, while the scenario continues. */
 export class Upgrades {
@@ -38,31 +30,9 @@ export class Upgrades {
     return this.#outdated().length === 0;
   }
 
-  /**
-   * Whether an earlier program may refuse a call so. In release 0.1.0, a leader whose clock starts in 1970 makes a new
-   * root that ends in 1990, and then refuses it itself.
-   */
-  excuses(error: unknown): boolean {
-    return !this.areDone && errorText(error).startsWith('unable to generate a cross-signed certificate');
-  }
-
-  /**
-   * Whether a node of an earlier program may end so. In release 0.1.0, one that has missed the end of a root rotation
-   * asks a single manager for the new root, and ends if that one does not show it. It asks again after its next start.
-   */
-  excusesEnd({ program }: SimMachine, error: unknown): boolean {
-    return program !== PRESENT && errorText(error).includes('certificate signed by unknown authority');
-  }
-
-  /** Replaces the program of one machine, with some probability, and limits the clocks of earlier programs. */
+  /** Replaces the program of one machine, with some probability. */
   happen(): void {
     if (this.#random.float() < SHARE) this.#replaceOne();
-    for (const machine of this.#cluster.machines.values()) {
-      const { life, program } = machine;
-      const isPresent = program === PRESENT && (life === undefined || life.node instanceof Node);
-      machine.clockAheadMsMax = isPresent ? Infinity : EARLIER_AHEAD_MS_MAX;
-      machine.jumpClock(0);
-    }
   }
 
   #replaceOne(): void {
@@ -80,21 +50,6 @@ export class Upgrades {
   next(): void {
     const [machine] = this.#outdated();
     if (machine !== undefined) this.#replace(machine, PRESENT);
-  }
-
-  /**
-   * Upgrades the managers that do not know where another one has moved. In release 0.1.0, such a manager continues
-   * answering to the old address, even after a restart. Two managers then never have a leader.
-   */
-  afterMoveOf(moved: SimMachine): void {
-    for (const machine of this.#outdated()) {
-      const { node } = machine.life ?? {};
-      if (node?.view().role === 'swarm-worker') continue;
-      // Undefined while the manager starts.
-      const members = node?.group()?.status().members;
-      const known = members?.find(({ nodeId }) => nodeId === moved.nodeId);
-      if (members === undefined || (known !== undefined && known.addr !== moved.addr)) this.#replace(machine, PRESENT);
-    }
   }
 
   #outdated(): readonly SimMachine[] {

@@ -44,7 +44,7 @@ async function shop(program: Program) {
 }
 
 it('continues the history of a stack from the previous release', async () => {
-  const { cluster, lead, update, entries, images } = await shop(earlierProgram('0.15.0'));
+  const { cluster, lead, update, entries, images } = await shop(earlierProgram());
   const revisions = () => cluster.view((tx) => revisionsOf(tx, 'shop').map(({ resource }) => resource.id));
   const before = revisions();
   await lead(PRESENT);

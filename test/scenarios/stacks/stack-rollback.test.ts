@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 
 import type { SimCluster } from '../../../src/sim/cluster.js';
 import { by } from '../../../src/store/index.js';
-import { earlierProgram } from '../releases/earlier-program.js';
 import { imageOf, swarm } from '../harness/operated-swarm.js';
 
 const IN_STACK = '--label com.docker.stack.namespace=shop';
@@ -13,21 +12,6 @@ function imageOfWeb(cluster: SimCluster): string {
 }
 
 describe('a stack that rolls back by itself', () => {
-  it('leaves alone what failed long before the upgrade from 0.5.0', async () => {
-    const { cluster, service, reboot } = await swarm(1, earlierProgram('0.5.0'));
-    const flags = `${IN_STACK} --label com.swarmkit.stack.revisions=9 --update-on-failure rollback`;
-    for (const name of ['api', 'web', 'db']) await service(`create --name ${name} --image v1 ${flags}`);
-    await cluster.step(60_000);
-    await service('update api --image crash');
-    await service('update web --image v2');
-    await cluster.step(100_000);
-    await service(`update db ${IN_STACK} ${GOES_BACK}`);
-    await cluster.step(100_000);
-    await reboot();
-    await cluster.step(90_000);
-    expect(imageOfWeb(cluster)).toBe('v2');
-  });
-
   it('trusts a revision with a finished migration, also after a reboot', async () => {
     const { cluster, service, after, reboot } = await swarm();
     await service(`create --name web --image v1 ${IN_STACK} ${GOES_BACK}`);

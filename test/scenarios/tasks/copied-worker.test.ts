@@ -4,7 +4,7 @@ import { NodeStatus_State, Operator } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET, PRESENT, STATE_DIR, type SimMachine } from '../../../src/sim/machine.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { QuorumWorld } from '../quorum/quorum-world.js';
 
 const MARK = `${STATE_DIR}/worker/copy-of-a-node`;
@@ -131,8 +131,8 @@ describe("a copy of a worker's machine", () => {
     expect(await world.findings()).toMatchObject([{ what: expect.stringContaining('has copies') }]);
   });
 
-  it.each(['0.5.0', '0.10.0'])('of release %s is refused too, also while the node restarts', async (release) => {
-    const world = await World.start(8, earlierProgram(release));
+  it('of stock Docker is refused too, also while the node restarts', async () => {
+    const world = await World.start(8, STOCK);
     await world.startCopy();
     await world.watch(25_000);
     await world.cluster.stop(world.worker);
@@ -147,8 +147,8 @@ describe("a copy of a worker's machine", () => {
 });
 
 describe.each([
-  ['this release', () => PRESENT],
-  ['release 0.10.0', () => earlierProgram('0.10.0')],
+  ['swarmd', PRESENT],
+  ['stock Docker', STOCK],
 ])('a worker of %s is no copy', (_name, program) => {
   /** The managers keep the connection from the old address, and hear no more from it. */
   function moveSilently({ cluster, worker, managers }: World, host: string): void {
@@ -200,7 +200,7 @@ describe.each([
       },
     ],
   ])('if %s', async (_story, happen) => {
-    const world = await World.start(9, program());
+    const world = await World.start(9, program);
     await happen(world);
     await world.watch(30_000);
     world.expectUndisturbed();
@@ -208,7 +208,7 @@ describe.each([
   });
 
   it('if it reboots, and it is back at once', async () => {
-    const world = await World.start(10, program());
+    const world = await World.start(10, program);
     world.cluster.crash(world.worker, 'machine');
     await world.cluster.wait(world.cluster.start(world.worker).node.ready, 1_000);
     await world.watch(30_000);

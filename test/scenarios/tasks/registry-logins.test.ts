@@ -22,7 +22,7 @@ import { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
 import { by } from '../../../src/store/index.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { operated } from '../harness/operated-swarm.js';
 
 const WEB = 'create --name web --image a.org/shop/web:1';
@@ -168,7 +168,7 @@ describe('a login with a password', () => {
 
   it('warns of a manager that knows no logins', async () => {
     const { cluster, login, service, after } = await begin();
-    cluster.program = earlierProgram('0.5.0');
+    cluster.program = STOCK;
     cluster.addPeerManager();
     await cluster.step(5_000);
     expect((await login('a.org', 'x')).err).toContain('while m2 leads: it runs stock Docker');

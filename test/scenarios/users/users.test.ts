@@ -5,9 +5,9 @@ import { NEVER } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { userFindings } from '../../../src/features/users/manager/user-findings.js';
 import { createClient } from '../../../src/rpc/index.js';
-import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
+import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
-import { earlierProgram } from '../releases/earlier-program.js';
+import { STOCK } from '../releases/stock-program.js';
 import { swarm } from '../harness/operated-swarm.js';
 import { admin, admit, channelOf } from './user-access.js';
 
@@ -84,7 +84,7 @@ it('removes a user while an earlier release leads', async () => {
   // With the longer log, only the old manager can be elected.
   await run('user add ann --role view --out ann');
   cluster.crash(old, 'process');
-  old.program = earlierProgram('0.5.0');
+  old.program = STOCK;
   for (const machine of [old, ours]) cluster.start(machine);
   await cluster.step(30_000);
   const pass = admit(ours);
@@ -148,24 +148,6 @@ describe('the one-off command of a user', () => {
     expect(await run(command)).toMatchObject({ code: 0 });
     await cluster.step(5_000);
     expect([running(), names().length]).toEqual([tasks, tasks]);
-  });
-
-  it('is stopped by the next leader if an earlier release has led meanwhile', async () => {
-    const { cluster, run, names } = await started(DEPLOY);
-    const { manager } = cluster;
-    const lead = async (program: SimMachine['program']) => {
-      await cluster.stop(manager);
-      manager.program = program;
-      cluster.start(manager);
-      await cluster.step(20_000);
-    };
-    const present = manager.program;
-    await lead(earlierProgram('0.10.0'));
-    await run('user rm ci');
-    await cluster.step(5_000);
-    expect(names()).toHaveLength(2);
-    await lead(present);
-    expect(names()).toEqual(['shop_web']);
   });
 });
 

@@ -3,7 +3,6 @@ import { connect, type ClientHttp2Session, type ClientHttp2Stream, type Incoming
 import { connect as connectTcp } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 
-import { FrameDecoder } from '../../../src/platform/rpc/frames.js';
 import { within } from './wait.js';
 
 const TIMEOUT_MS = 10_000;
@@ -72,17 +71,6 @@ export class RawConnection implements Disposable {
       stream.end(body);
     });
     return within(TIMEOUT_MS, path, outcome);
-  }
-
-  /** Begins a call that stays open. Its replies are added to the result as they arrive. */
-  open(path: string, request: Uint8Array): readonly Uint8Array[] {
-    const replies: Uint8Array[] = [];
-    const decoder = new FrameDecoder(Infinity, '');
-    const stream = this.#request(path, {});
-    stream.on('data', (chunk: Buffer) => replies.push(...decoder.push(chunk)));
-    stream.on('error', () => undefined);
-    stream.end(frame(request));
-    return replies;
   }
 
   #request(path: string, headers: Readonly<Record<string, string>>): ClientHttp2Stream {

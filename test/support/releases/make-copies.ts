@@ -7,7 +7,7 @@ import { CopiesSwarm, PROJECTS } from './stored-copies.js';
 
 const IDLE = { ...BUSYBOX, command: words('sleep 99999') };
 
-export const serviceOf = (volume: string, deploy: object = {}): object => ({
+const serviceOf = (volume: string, deploy: object = {}): object => ({
   ...IDLE,
   volumes: [`${volume}:/data`],
   deploy,
@@ -61,19 +61,17 @@ const GROUP = {
  * | `board-web-1.swarmkit-old-TIME` | | set aside on m1 by a takeover, with `/srv/own` |
  *
  * The stack `group` also has a replicated group of three members, whose volumes have the file `first`.
- * @param earlier the path of the swarmd of release 0.13.0, to record that. It has only the stack `attic`, and sets
- * nothing aside in a move.
  */
-export async function makeCopies(lab: Lab, file: string, earlier?: string): Promise<void> {
-  using swarm = await CopiesSwarm.start(lab, { earlier });
+export async function makeCopies(lab: Lab, file: string): Promise<void> {
+  using swarm = await CopiesSwarm.start(lab);
   await swarm.init();
   await deployAttic(swarm, ATTIC);
   await swarm.inVolume('m1', 'attic_folder.uploads', 'echo first >/data/first');
-  if (earlier === undefined) await takeOver(swarm);
+  await takeOver(swarm);
   await swarm.joinWorkers();
   await move(swarm);
   await restore(swarm);
-  if (earlier === undefined) await deployGroup(swarm);
+  await deployGroup(swarm);
   // Otherwise, the opened swarm would start the backups that it has missed.
   await swarm.swarmctl('cluster hold');
   writeFileSync(`${PROJECTS}/listed.txt`, await swarm.swarmctl('data ls'));
@@ -81,7 +79,7 @@ export async function makeCopies(lab: Lab, file: string, earlier?: string): Prom
 }
 
 /** Sets up backups, deploys the stack `attic` on m1, and writes the file `first` into each of its named volumes. */
-export async function deployAttic(swarm: CopiesSwarm, file: Record<'services' | 'volumes', object>): Promise<void> {
+async function deployAttic(swarm: CopiesSwarm, file: Record<'services' | 'volumes', object>): Promise<void> {
   const { projects, repository } = swarm;
   writeFileSync(`${projects}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=word\n`);
   await swarm.swarmctl('cluster backup --to restic.env --recovery-file recovery.env');
@@ -107,7 +105,7 @@ async function move(swarm: CopiesSwarm): Promise<void> {
 }
 
 /** Restores `attic_restored` in place, and `attic_lost` while w3 is down. Both get the file `own` after their backup. */
-export async function restore(swarm: CopiesSwarm): Promise<void> {
+async function restore(swarm: CopiesSwarm): Promise<void> {
   await swarm.swarmctl('data backup --stack attic');
   await swarm.inVolume('m1', 'attic_restored', 'echo own >/data/own');
   await swarm.swarmctl('data restore attic_restored --yes');

@@ -34,8 +34,6 @@ export function releasesWithCopies(): readonly string[] {
 }
 
 interface StartOptions {
-  /** The path of an earlier release's swarmd, which then runs with its own swarmctl. */
-  readonly earlier?: string | undefined;
   /** For a swarm that is neither stored nor opened, so that it can run beside one that is. */
   readonly projects?: string;
 }
@@ -47,15 +45,14 @@ export class CopiesSwarm implements Disposable {
     readonly hosts: Readonly<Record<HostName, Host>>,
     readonly repository: ResticServer,
     private readonly env: Readonly<Record<string, string>>,
-    private client: string,
     readonly projects: string,
   ) {}
 
-  static async start(lab: Lab, { earlier, projects = PROJECTS }: StartOptions = {}): Promise<CopiesSwarm> {
+  static async start(lab: Lab, { projects = PROJECTS }: StartOptions = {}): Promise<CopiesSwarm> {
     const lan = await lab.network();
     await lan.addAddress(REPOSITORY_ADDRESS);
     const start = async (name: HostName): Promise<Host> => {
-      const host = await Host.start(lab, name, await lan.namespace(), earlier ?? `${REPOSITORY}/bin/swarmd`);
+      const host = await Host.start(lab, name, await lan.namespace(), `${REPOSITORY}/bin/swarmd`);
       addAddress(host);
       await host.docker.ok(['tag', 'busybox', STACKS_IMAGE]);
       return host;
@@ -76,15 +73,7 @@ export class CopiesSwarm implements Disposable {
     };
     rmSync(projects, { recursive: true, force: true });
     mkdirSync(projects);
-    const client = earlier === undefined ? SWARMCTL : `${dirname(earlier)}/swarmctl`;
-    return new CopiesSwarm(
-      lab,
-      hosts,
-      await startResticServer(REPOSITORY_ADDRESS, REPOSITORY_PORT),
-      env,
-      client,
-      projects,
-    );
+    return new CopiesSwarm(lab, hosts, await startResticServer(REPOSITORY_ADDRESS, REPOSITORY_PORT), env, projects);
   }
 
   [Symbol.dispose](): void {
@@ -105,20 +94,9 @@ export class CopiesSwarm implements Disposable {
     }
   }
 
-  /** Replaces swarmd on all hosts while their containers run, and uses the swarmctl beside it from then on. */
-  async upgrade(swarmd: string): Promise<void> {
-    for (const name of NAMES) await this.hosts[name].swarmd.stop();
-    for (const name of NAMES) {
-      this.hosts[name].install(swarmd);
-      await this.hosts[name].swarmd.startActive();
-    }
-    this.client = `${dirname(swarmd)}/swarmctl`;
-    for (const name of NAMES) await this.untilNode(name, 'ready');
-  }
-
   /** Runs swarmctl in a project's folder, and returns all that it has printed. */
   swarmctl(args: string, project = '.'): Promise<string> {
-    return this.#run(this.client, args, project);
+    return this.#run(SWARMCTL, args, project);
   }
 
   compose(args: string, project: string): Promise<string> {

@@ -6,15 +6,15 @@ import { describe, it } from 'vitest';
 import { DOCKERD, engineMajor, hasNewestEngine, NEWEST_ENGINE, versionOf } from '../engines/engine-programs.js';
 import { quickToStart } from './fixed-address.js';
 import { canMakeNetworks, isPrivileged, PRIVILEGES } from './privileges.js';
-import { isAvailable, type Release } from '../releases/commits.js';
+import { isEarlierAvailable } from '../releases/commits.js';
 import { runDirectory } from './scratch.js';
 
 /** What a group of tests needs on this machine. */
 export interface Requirements {
   /** The full permissions of root, which it lacks in most containers. */
   readonly root?: boolean;
-  /** An earlier release, which is built from the git history. */
-  readonly release?: Release;
+  /** The previous release, which is built from the git history. */
+  readonly earlierRelease?: true;
   /** A Docker engine, and a static busybox for its image. */
   readonly dockerd?: boolean;
   /** Network namespaces, and the tools for them. */
@@ -196,7 +196,7 @@ export function missing(requirements: Requirements): readonly string[] {
   // Nothing is installed without privileges, so further reasons would only mislead.
   if ((requirements.root === true || requirements.netns === true) && !isPrivileged()) return [`needs ${PRIVILEGES}`];
   const reasons: string[] = [];
-  if (requirements.release !== undefined && !isAvailable(requirements.release))
+  if (requirements.earlierRelease === true && !isEarlierAvailable())
     reasons.push('needs an earlier release from the git history (use a full clone, or run git fetch --unshallow)');
   if (requirements.dockerd === true && !isExecutable(DOCKERD)) reasons.push(`needs ${DOCKERD} (Debian: docker.io)`);
   if (requirements.dockerd === true && !isExecutable(BUSYBOX))

@@ -14,7 +14,7 @@ const CONDITIONS: Conditions = {
   aftermathMs: 500,
   heartbeat: '2s',
 };
-/** A scenario may have to build 0.5.0 and start a cluster. Each of its waits has a shorter limit. */
+/** A scenario may have to build the previous release and start a cluster. Each of its waits has a shorter limit. */
 const TIMEOUT_MS = 600_000;
 
 /** Declares a test for each scenario. */

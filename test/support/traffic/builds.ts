@@ -3,11 +3,10 @@ import { rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import type { Lab } from '../lab/lab.js';
-import { cacheOf, COMMITS, type Release } from '../releases/commits.js';
+import { EARLIER_CACHE, EARLIER_COMMIT } from '../releases/commits.js';
 import { REPOSITORY } from '../runner/repository.js';
 import { shell } from './shell.js';
 
-export const LAST_RELEASE = Object.keys(COMMITS).at(-1) as Release;
 const COPY_PROGRAMS = 'cp --archive --parents bin package.json dist/programs "$to"';
 
 /** Installs a copy of the current programs, which they take for another build. Returns the path of swarmd. */
@@ -15,11 +14,10 @@ export function installPresent(lab: Lab): Promise<string> {
   return install(lab, REPOSITORY);
 }
 
-/** Installs a release, which is built once on each machine. Returns the path of swarmd. */
-export async function installEarlier(lab: Lab, release: Release = '0.5.0'): Promise<string> {
-  const cached = cacheOf(release);
-  if (!existsSync(cached)) await buildEarlier(lab, COMMITS[release], cached);
-  return install(lab, cached);
+/** Installs the previous release, which is built once on each machine. Returns the path of swarmd. */
+export async function installEarlier(lab: Lab): Promise<string> {
+  if (!existsSync(EARLIER_CACHE)) await buildEarlier(lab, EARLIER_COMMIT, EARLIER_CACHE);
+  return install(lab, EARLIER_CACHE);
 }
 
 /** Each installation has its own Node.js, so that it shares no memory with other programs on this machine. */

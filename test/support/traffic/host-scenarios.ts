@@ -102,7 +102,7 @@ export const HOST_SCENARIOS: readonly Scenario[] = [
 ];
 
 /** The requests to the port of a booting host that began before its first answer. */
-export function beforePortOpens(traffic: Traffic, { name }: Host, fromMs: number): (request: Request) => boolean {
+function beforePortOpens(traffic: Traffic, { name }: Host, fromMs: number): (request: Request) => boolean {
   const first = along([{ way: 'port', host: name }], traffic.log.since(fromMs)).find(({ task }) => task !== undefined);
   const openAtMs = first?.endedAtMs ?? fromMs;
   return ({ way, host, atMs }) => way === 'port' && host === name && atMs < openAtMs;

@@ -11,7 +11,7 @@ export interface Scenario {
   readonly losesNode?: true;
   /** Lengthens the heartbeat, so that no node is down while a new build starts cold on a busy machine. */
   readonly startsCold?: true;
-  /** Whether it needs a cluster that was created with 0.5.0. */
+  /** Whether it needs a cluster that was created with the previous release. */
   readonly startsEarlier?: true;
   /** Throws if the cluster does not converge. */
   run(traffic: Traffic): Promise<Outcome>;

@@ -5,12 +5,10 @@ import {
   explainStockLeader,
   minuteText,
   msFromTimestamp,
-  stockLeaderRefusal,
   type AlertTarget,
   type MuteAlertsResponse,
 } from '../../../api/index.js';
 import { Code, decodeText, isSwarmError, refusal } from '../../../base/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { forEach } from '../each.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
@@ -22,7 +20,7 @@ import { parseDuration } from '../values/duration.js';
 /** Space for the longest URL in UTF-16. */
 const URL_FILE_BYTES_MAX = 32 * 1024;
 
-/** The leader is stock or an earlier release, or there is none. */
+/** The leader is stock, or there is none. */
 const NO_ABLE_LEADER: readonly Code[] = [Code.UNIMPLEMENTED, Code.UNAVAILABLE, Code.UNKNOWN];
 
 const COLUMNS: readonly Column[] = [
@@ -78,20 +76,16 @@ export function addAlertCommands(program: Program): void {
 }
 
 async function add(session: Session, [name = '']: readonly string[], flags: AddFlags): Promise<void> {
-  const beats = flags.heartbeat === undefined ? {} : await heartbeatFields(session, flags.heartbeat);
+  const beats =
+    flags.heartbeat === undefined
+      ? {}
+      : { format: 'heartbeat', heartbeat: parseDuration('--heartbeat', flags.heartbeat) };
   const url = flags.urlFile === undefined ? '' : await readUrl(session, flags.urlFile);
   const request = { name, url, format: flags.format ?? '', minSeverity: flags.min ?? '', ...beats };
   const { target, created } = await session.settings.setAlert(request, session.call).catch(explain);
   await session.print(name);
   const done = `${created ? 'Added' : 'Changed'}: ${target?.format} to ${target?.host}.`;
   await session.report.note(`${done} To try it: swarmctl alert test ${name}`);
-}
-
-async function heartbeatFields({ control, call }: Session, period: string) {
-  const heartbeat = parseDuration('--heartbeat', period);
-  const leader = (await control.listNodes({}, call)).nodes.find(({ managerStatus }) => managerStatus?.leader);
-  if (leader?.description && !hasAbility(leader, SINCE_0_13)) throw stockLeaderRefusal('add a heartbeat');
-  return { format: 'heartbeat', heartbeat };
 }
 
 async function readUrl({ terminal, signal }: Session, file: string): Promise<string> {

@@ -91,7 +91,7 @@ describe('cluster doctor', () => {
       node3    10.0.0.3:2377  swarmd   no answer
       You asked node1, so round trips and clocks are measured from there.
 
-      Paths between nodes are not checked: this manager or the leader runs stock Docker; upgrade it.
+      Paths between nodes are not checked: this manager or the leader runs stock Docker.
       Inbound and outbound paths of nodes are not checked: the same reason.
 
       WARNING: 3 managers, 2 reachable: losing one more stops the swarm, since 2020-01-01T00:00:00.000Z (0 s ago)

@@ -34,7 +34,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
   store.restore(create(StoreSnapshotSchema, { nodes, networks }), 1n);
   const [orders, away] = [[] as ProbeOrder[], new Set<string>()];
   /** Nodes whose way in is closed, and those of a release that does not test it. */
-  const [closed, old] = [new Set<string>(), new Set<string>()];
+  const closed = new Set<string>();
   const clientOf = (nodeId: string) =>
     createClient(
       Paths,
@@ -46,7 +46,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
     last.set(nodeId, order);
     orders.push(part);
     if (part.hasMore) return clientOf(nodeId).reportProbes({ orderId: order.id }, { signal: NEVER });
-    if (order.step === 'ways' && !old.has(nodeId)) {
+    if (order.step === 'ways') {
       const inward = { way: 'in', state: closed.has(nodeId) ? 'closed' : 'open', reason: 'why', remedy: 'fix it' };
       const ways = [inward, { way: 'out', state: 'unknown', reason: 'no route' }];
       return clientOf(nodeId).reportProbes({ orderId: order.id, ways }, { signal: NEVER });
@@ -69,7 +69,7 @@ function swarmOf(length: number, loses: (nodeId: string, probe: PathProbe) => bo
     return running;
   };
   onTestFinished(stop);
-  return { clock, checks, orders, away, closed, old, stop, check: () => checkPaths(clientOf('0000'), NEVER) };
+  return { clock, checks, orders, away, closed, stop, check: () => checkPaths(clientOf('0000'), NEVER) };
 }
 
 it('gives one finding for one firewalled node among 50', async () => {
@@ -143,17 +143,12 @@ it('takes 250 of 3,000 nodes at a time', async () => {
 });
 
 it('counts no way as checked that a node has not decided', async () => {
-  const { check, away, old } = swarmOf(3, () => false);
+  const { check, away } = swarmOf(2, () => false);
   away.add('0001');
-  old.add('0002');
   expect((await check()).ways).toEqual({
     checked: 1,
-    summary: 'Inbound and outbound paths of nodes: 1 of 6 checked.',
-    unchecked: [
-      '0000: the way out: no route',
-      '0001: stock Docker, or a swarmd that is old or not connected',
-      '0002: an older swarmd; upgrade it',
-    ],
+    summary: 'Inbound and outbound paths of nodes: 1 of 4 checked.',
+    unchecked: ['0000: the way out: no route', '0001: stock Docker, or a swarmd that is not connected'],
   });
 });
 

@@ -38,7 +38,6 @@ const REPEAT_MS = 30_000;
  * How often the inbound and outbound paths of all nodes are tested. Each test starts about a dozen programs on a node.
  */
 const WAYS_PERIOD_MS = 15 * 60_000;
-const OLDER = 'an older swarmd; upgrade it';
 const NO_ANSWER = 'no answer in time';
 
 interface PathChecksDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
@@ -172,7 +171,7 @@ export class PathChecks implements Component {
       id,
       name,
       answer,
-      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle || OLDER,
+      obstacle: answer.ways.length > 0 ? undefined : answer.obstacle,
     };
   }
 
@@ -183,8 +182,7 @@ export class PathChecks implements Component {
     // A node with a known fault stays in the check while it reconnects, so that the fault is kept.
     if (this.#faults.some(({ from, to }) => from.id === id || to.id === id)) return undefined;
     if (status?.state !== NodeStatus_State.READY) return 'not ready';
-    if (agents.listener(id, 'reportsUsage') !== undefined) return OLDER;
-    return 'stock Docker, or a swarmd that is old or not connected';
+    return 'stock Docker, or a swarmd that is not connected';
   }
 
   async #ask([nodeId, step, probes]: Parameters<AskNode>, signal: AbortSignal): ReturnType<AskNode> {

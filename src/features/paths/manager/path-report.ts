@@ -27,28 +27,28 @@ export interface PathReport extends Coverage {
 /** Has the leader check the paths between nodes. If it cannot, the summary says why. */
 export async function checkPaths(paths: RpcClient<typeof Paths>, signal: AbortSignal): Promise<PathReport> {
   try {
-    const { nodes, checked, unchecked, ways, findings } = await paths.checkPaths(
-      {},
-      { signal, timeoutMs: CHECK_TIMEOUT_MS },
-    );
+    const {
+      nodes,
+      checked,
+      unchecked,
+      ways = { checked: 0, unchecked: [] },
+      findings,
+    } = await paths.checkPaths({}, { signal, timeoutMs: CHECK_TIMEOUT_MS });
     return {
       checked,
       summary: `Paths between nodes: ${nodes === 1 ? 'none, with one node' : `${checked} of ${nodes * (nodes - 1)} checked`}.`,
       unchecked: unchecked.map(gapWords),
-      ways:
-        ways === undefined
-          ? noCheck(WAYS, 'the leader runs an older swarmd; upgrade it')
-          : {
-              checked: ways.checked,
-              summary: `${WAYS}: ${ways.checked} of ${2 * nodes} checked.`,
-              unchecked: ways.unchecked.map(gapWords),
-            },
+      ways: {
+        checked: ways.checked,
+        summary: `${WAYS}: ${ways.checked} of ${2 * nodes} checked.`,
+        unchecked: ways.unchecked.map(gapWords),
+      },
       findings: findings.map(findingFrom),
     };
   } catch (error) {
     signal.throwIfAborted();
     const isUnknown = isSwarmError(error, Code.UNIMPLEMENTED);
-    return noPathCheck(isUnknown ? `this manager or the leader runs stock Docker; upgrade it` : errorText(error));
+    return noPathCheck(isUnknown ? 'this manager or the leader runs stock Docker' : errorText(error));
   }
 }
 
