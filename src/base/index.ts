@@ -17,6 +17,7 @@ export * from './cached.js';
 export * from './clock.js';
 export * from './code.js';
 export * from './component.js';
+export * from './decode-text.js';
 export * from './disk.js';
 export * from './duration.js';
 export * from './grouped.js';

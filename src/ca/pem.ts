@@ -1,4 +1,4 @@
-import { encodingOf, invalid, type SwarmError } from '../base/index.js';
+import { invalid, looseText, type SwarmError } from '../base/index.js';
 
 /** One block of a PEM file. Only keys have headers. */
 export interface PemBlock {
@@ -25,7 +25,7 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
  */
 export function parsePem(text: string | Uint8Array, what: string): readonly PemBlock[] {
   if (text.length > PEM_BYTES_MAX) throw damaged(what, `is larger than ${PEM_BYTES_MAX} bytes`);
-  const source = typeof text === 'string' ? text : new TextDecoder(encodingOf(text)).decode(text);
+  const source = typeof text === 'string' ? text : looseText(text);
   const blocks: PemBlock[] = [];
   let unended = 0;
   let from = 0;

@@ -85,7 +85,6 @@ describe('the addresses in a file', () => {
     ['UTF-8', Buffer.from(LINES.join('\n'))],
     ['UTF-8 with a mark and CRLF', Buffer.from(`\uFEFF${LINES.join('\r\n')}\r\n`)],
     ['UTF-16 with a mark', Buffer.from(`\uFEFF${LINES.join('\r\n')}`, 'utf16le')],
-    ['UTF-16 without one', Buffer.from(LINES.join('\n'), 'utf16le')],
   ])('are read from %s', (_, bytes) => {
     expect(addressesInFile(decodeText(bytes, 'hosts'), 'hosts')).toEqual(ADDRESSES);
   });

@@ -76,6 +76,7 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
     ['a mark and CRLF', '\ufeffRESTIC_PASSWORD=pä ss\r\n\r\nRESTIC_REPOSITORY=r\r\n', 'pä ss'],
     ['CR, and no last line end', 'RESTIC_REPOSITORY=r\rRESTIC_PASSWORD=a=b#c', 'a=b#c'],
     ['UTF-16', Buffer.from('\ufeffRESTIC_REPOSITORY=r\r\nRESTIC_PASSWORD=p\r\n', 'utf16le'), 'p'],
+    ['UTF-16 without a mark', Buffer.from('RESTIC_REPOSITORY=r\nRESTIC_PASSWORD=p\n', 'utf16le'), 'p'],
     ['export and comments', "# it's mine\n  export RESTIC_REPOSITORY = r\nexport\tRESTIC_PASSWORD=p  # new\n", 'p'],
     ['single quotes', `RESTIC_REPOSITORY=r\nRESTIC_PASSWORD=' $a\\" #b ' # it's new`, ' $a\\" #b '],
     ['double quotes', `RESTIC_REPOSITORY=r\nRESTIC_PASSWORD="\\"it's\\" \\\\ \\$a \\n" # "new"`, `"it's" \\ $a \\n`],

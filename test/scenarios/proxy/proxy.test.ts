@@ -274,6 +274,13 @@ describe('basic auth', () => {
     expect(await codes(60)).toEqual([]);
   });
 
+  it('takes a secret in UTF-16 without a byte-order mark', async () => {
+    const { run, create, codes } = await withSecret();
+    await run('secret update shop_users --file -', Buffer.from('ann:milk\r\n', 'utf16le').toString('latin1'));
+    expect((await create('shop_web', 'shop.test:8080', AUTH)).code).toBe(0);
+    expect(await codes(60)).toEqual([]);
+  });
+
   it('warns of a line from htpasswd -d', async () => {
     const { run, create } = await withSecret();
     await run('secret update shop_users --file -', 'bob:milkandhoneys\nann:rqXexS6ZhobKA');

@@ -6,7 +6,7 @@ describe('swarmctl alert', () => {
   it.each([
     ['a byte-order mark and CRLF', `\ufeff${HOOK}\r\n\r\n`],
     ['UTF-16', Buffer.from(`\ufeff${HOOK}\r\n`, 'utf16le')],
-    ['big-endian UTF-16', Buffer.from(HOOK, 'utf16le').swap16()],
+    ['big-endian UTF-16', Buffer.from(`\ufeff${HOOK}`, 'utf16le').swap16()],
     ['quotes', `"${HOOK}" \r\n`],
   ])('reads a URL file with %s', async (_what, file) => {
     const world = new AlertWorld();

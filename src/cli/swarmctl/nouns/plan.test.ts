@@ -101,7 +101,7 @@ describe('a plan', () => {
     world.terminal.files.set('/latin1.json', Buffer.from('{"annotations": {\n"name": "größe"}}', 'latin1'));
     expect(await world.run('service plan --file /latin1.json')).toMatchObject({
       code: 2,
-      err: expect.stringContaining('--file /latin1.json, line 2: is not UTF-8 text'),
+      err: expect.stringContaining('--file /latin1.json: is not UTF-8 text'),
     });
     expect(await world.run('service plan --rollback')).toMatchObject({ code: 2 });
     expect(await world.run('service plan nothing')).toMatchObject({

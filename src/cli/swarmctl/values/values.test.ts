@@ -292,12 +292,8 @@ describe('environment files', () => {
     ['an export', 'A=1\nexport PASSWORD=hunter2', /^--env-file vars, line 2: write NAME=value, without "export"/],
     ['a blank before the =', 'PASSWORD =hunter2', /^--env-file vars, line 1: write NAME=value/],
     ['no name', '=hunter2', /^--env-file vars, line 1: write NAME=value/],
-    [
-      'Latin-1',
-      new Uint8Array(Buffer.from('A=1\nB=hunter2é', 'latin1')),
-      /^--env-file vars, line 2: .*save the file as UTF-8/,
-    ],
-  ])('with a mistake are refused with the line number, but without its content: %s', (_name, content, message) => {
+    ['Latin-1', new Uint8Array(Buffer.from('A=1\nB=hunter2é', 'latin1')), /^--env-file vars: .*save the file as UTF-8/],
+  ])('with a mistake are refused with its place, but without its content: %s', (_name, content, message) => {
     expect(() => parse(content)).toThrow(UsageError);
     expect(() => parse(content)).toThrow(message);
     expect(() => parse(content)).not.toThrow(/hunter2/);

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { encodingOf } from '../../../base/index.js';
+import { looseText } from '../../../base/index.js';
 
 /**
  * Returns a message if Compose would silently misread an env file, because of its line ends or its encoding. The
@@ -21,7 +21,7 @@ export function misreadingOf(bytes: Uint8Array): string | undefined {
  * have meant the rest of the line as a part of the password.
  */
 export function cutPasswordIn(bytes: Uint8Array): string | undefined {
-  const lines = new TextDecoder(encodingOf(bytes)).decode(bytes).split(/\r\n?|\n/);
+  const lines = looseText(bytes).split(/\r\n?|\n/);
   const at = lines.findIndex((line) => /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*[^\s'"#].*\s#/.test(line));
   if (at < 0) return undefined;
   return `line ${at + 1}: the password ends before " #", which begins a comment. Put the password in single quotes; a repository that backups have created with this line has only the part before " #"`;

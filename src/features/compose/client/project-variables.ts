@@ -1,6 +1,6 @@
 import { join, relative, resolve, sep } from 'node:path';
 import { Deployment_Origin, stockLeaderRefusal, type StackVariable } from '../../../api/index.js';
-import { decodeText, encodingOf, invalid, isWithin } from '../../../base/index.js';
+import { decodeText, encodingOf, invalid, isWithin, looseText } from '../../../base/index.js';
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
@@ -61,9 +61,9 @@ export function fileName(directory: string, path: string): string {
   return path.split(sep)[1] === directory.split(sep)[1] ? relative(directory, path) : path;
 }
 
-/** Whether an env file must be converted for Compose, which reads neither UTF-16 nor lines that end in CR alone. */
+/** Whether an env file must be converted or refused: Compose reads no UTF-16, zero bytes or lines that end in CR alone. */
 function needsDecoding(bytes: Uint8Array): boolean {
-  return encodingOf(bytes) !== 'utf-8' || (bytes.includes(0x0d) && !bytes.includes(0x0a));
+  return encodingOf(bytes) !== 'utf-8' || bytes.includes(0) || (bytes.includes(0x0d) && !bytes.includes(0x0a));
 }
 
 /**
@@ -100,7 +100,7 @@ export async function openEnvFile(
 
 /** The names of the variables that an env file sets. */
 export function namesOfFile({ bytes }: EnvFile): string[] {
-  return namesIn(new TextDecoder().decode(bytes));
+  return namesIn(looseText(bytes));
 }
 
 /**

@@ -8,7 +8,7 @@ import {
   type VariableUse,
   type VariableUses,
 } from '../../../api/index.js';
-import { argv, commandLine, listOf, oneLine } from '../../../base/index.js';
+import { argv, commandLine, listOf, looseText, oneLine } from '../../../base/index.js';
 import { withPlainBraces } from '../../../specs/template-braces.js';
 import { swarmctlFor } from '../../manager-address.js';
 import { fingerprintOf, useOf, WHOLE_PROJECT, type Environment } from '../../variables/model/uses.js';
@@ -110,5 +110,5 @@ function unusedNote(
 }
 
 function textOf({ bytes }: EnvFile): string {
-  return new TextDecoder().decode(bytes);
+  return looseText(bytes);
 }

@@ -1,4 +1,4 @@
-import { encodingOf, invalid, sameBytes, soleMatch, type Random } from '../../../base/index.js';
+import { encodingOf, exactText, invalid, notText, sameBytes, soleMatch, type Random } from '../../../base/index.js';
 
 const PREFIX = 'SWMBKP-1-';
 
@@ -23,14 +23,16 @@ export function generateBackupKey(random: Random): string {
  * The secret to encrypt with, from a key, a passphrase or the contents of a key file. A generated key may have blanks,
  * quotes or other text around it. A passphrase loses a byte-order mark and the blanks and line ends around it, so that
  * it is the same whether it is typed or saved.
- * @throws SwarmError InvalidArgument when it is too short, or an incomplete generated key.
+ * @throws SwarmError InvalidArgument when it is too short, an incomplete generated key, or a text with zero bytes.
  */
 export function backupSecret(given: string | Uint8Array, where: string): Uint8Array {
   const bytes = typeof given === 'string' ? new TextEncoder().encode(given) : given;
   if (bytes.length > BACKUP_KEY_FILE_BYTES_MAX) {
     throw invalid(`${where}: must be at most ${BACKUP_KEY_FILE_BYTES_MAX} bytes`);
   }
-  const text = textOf(bytes);
+  // A file that is no text may be a key, too.
+  const text = exactText(bytes);
+  if (text?.includes('\0') === true) throw notText(where);
   const generated = soleMatch(text ?? '', GENERATED);
   if (generated !== undefined) return new TextEncoder().encode(generated);
   if (text?.includes(PREFIX) === true) {
@@ -48,25 +50,19 @@ export function backupSecret(given: string | Uint8Array, where: string): Uint8Ar
 }
 
 /**
- * Secrets that may open a backup: the one from {@link backupSecret} and, if they differ, the text with its blanks and
- * the exact bytes of the file, with which earlier releases encrypted.
+ * Secrets that may open a backup: the one from {@link backupSecret}, and the other readings of a key file with which
+ * stored backups are encrypted. Those are its text with its blanks, its exact bytes, and UTF-16 without a mark.
  * @throws SwarmError as {@link backupSecret}.
  */
 export function openingSecrets(given: string | Uint8Array, where: string): readonly Uint8Array[] {
   const bytes = typeof given === 'string' ? new TextEncoder().encode(given) : given;
-  const text = textOf(bytes);
-  const earlier = [text === undefined ? bytes : new TextEncoder().encode(text), bytes].map(withoutLineEnds);
-  const all = [backupSecret(given, where), ...earlier];
-  return all.filter((secret, at) => all.findIndex((other) => sameBytes(secret, other)) === at);
-}
-
-/** Undefined when the bytes are not text. Such a file may be a key, too. */
-function textOf(bytes: Uint8Array): string | undefined {
-  try {
-    return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-  } catch {
-    return undefined;
-  }
+  const text = exactText(bytes);
+  const current = text?.includes('\0') === true ? [] : [backupSecret(given, where)];
+  const mayBeWide = encodingOf(bytes) === 'utf-8' && bytes.includes(0) && bytes.length % 2 === 0;
+  const wide = mayBeWide ? ['utf-16le', 'utf-16be'].map((encoding) => new TextDecoder(encoding).decode(bytes)) : [];
+  const texts = [text ?? [], ...wide.map((one) => [soleMatch(one, GENERATED) ?? one.trim(), one])];
+  const others = [...texts.flat().map((one) => new TextEncoder().encode(one)), bytes].map(withoutLineEnds);
+  return [...current, ...others].filter((one, at, all) => all.findIndex((other) => sameBytes(one, other)) === at);
 }
 
 function withoutLineEnds(bytes: Uint8Array): Uint8Array {

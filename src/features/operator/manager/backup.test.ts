@@ -420,6 +420,23 @@ describe('a backup key', () => {
     expect(openingSecrets(saved, 'key')).toContainEqual(new TextEncoder().encode(text));
   });
 
+  it('opens what was made with a key file in UTF-16 without a mark', () => {
+    const key = generateBackupKey(world.random);
+    for (const [text, secret] of [
+      [`Keep it: ${key}\n`, key],
+      [' correct horse é\r\n', 'correct horse é'],
+    ] as const) {
+      for (const saved of [Buffer.from(text, 'utf16le'), Buffer.from(text, 'utf16le').swap16()]) {
+        expect(openingSecrets(saved, 'key')).toContainEqual(new TextEncoder().encode(secret));
+      }
+    }
+  });
+
+  it('is refused for a new backup in UTF-16 without a mark, because the typed key would not open that', () => {
+    const saved = Buffer.from(generateBackupKey(world.random), 'utf16le');
+    expect(() => backupSecret(saved, '--key-file')).toThrow('--key-file: is not UTF-8 text');
+  });
+
   it('is refused when it is too short or too long', () => {
     expect(() => backupSecret('short\n', '--key-file')).toThrow('--key-file: must have at least 8 characters');
     expect(() => backupSecret(new Uint8Array(70_000), '--key-file')).toThrow('must be at most 65536 bytes');

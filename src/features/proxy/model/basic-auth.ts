@@ -1,3 +1,4 @@
+import { isAscii } from 'node:buffer';
 import { createHash } from 'node:crypto';
 
 import {
@@ -100,7 +101,9 @@ function usersIn({ spec }: Secret): BasicAuth {
   // A secret has no data only in a client's copy of the swarm's state. It cannot be checked there, so no problem is
   // reported.
   if (spec === undefined || spec.data.length === 0) return locked('');
-  const text = unlessWrong(() => decodeText(spec.data, 'the secret'));
+  // Stored secrets may be ASCII in UTF-16 without a byte-order mark, and nobody can change a secret.
+  const bytes = isAscii(spec.data) ? spec.data.filter((byte) => byte !== 0) : spec.data;
+  const text = unlessWrong(() => decodeText(bytes, 'the secret'));
   if (text === undefined) return locked('the secret is not text: save it as UTF-8');
   const users: string[] = [];
   let warning: string | undefined;

@@ -1,5 +1,5 @@
 import { create, StackVariableSchema, type StackVariable } from '../../../api/index.js';
-import { compareTexts, decodeText, encodingOf, invalid } from '../../../base/index.js';
+import { compareTexts, decodeText, invalid, looseText } from '../../../base/index.js';
 
 /** The file whose variables serve interpolation. */
 export const DOT_ENV = '.env';
@@ -55,7 +55,7 @@ export function checkVariables(variables: readonly StackVariable[]): void {
 /** Refuses an env file that cannot fit, however much of it is quotes and escapes. Compose would take minutes for it. */
 export function checkFileSize(file: string, bytes: Uint8Array | undefined): void {
   if (bytes === undefined || bytes.length <= VARIABLES_BYTES_MAX) return;
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
+  const text = looseText(bytes);
   if (text.replace(/^[ \t]*#.*/gm, '').length > 2 * VARIABLES_BYTES_MAX) throw invalid(`${file}: ${TOO_LARGE}`);
 }
 
@@ -63,7 +63,7 @@ export function checkFileSize(file: string, bytes: Uint8Array | undefined): void
 export function valueIn(input: Uint8Array): string {
   const decoded = decodeText(input, 'standard input');
   if (!decoded.slice(0, -1).includes('\n')) return decoded.replace(/\n$/, '');
-  return new TextDecoder(encodingOf(input)).decode(input);
+  return looseText(input);
 }
 
 /** An env file from which Compose reads exactly these values. */
