@@ -10,3 +10,14 @@ export function humanSize(bytes: bigint): string {
   }
   return `${Number(value.toPrecision(4))} ${SIZE_UNITS[unit]}`;
 }
+
+const SIZE = /^(\d+\.?\d*|\.\d+) ?(?:([kmgtp])i?b?|b)?$/;
+
+/**
+ * Bytes of a text such as `512m`, `1.5g` or `64KiB`; undefined for any other. Units ignore case, and are powers of
+ * 1024, as Docker's are for memory and tmpfs mounts.
+ */
+export function readSize(text: string): number | undefined {
+  const [, amount, unit = 'b'] = SIZE.exec(text.toLowerCase()) ?? [];
+  return amount === undefined ? undefined : Math.trunc(Number(amount) * 1024 ** 'bkmgtp'.indexOf(unit));
+}

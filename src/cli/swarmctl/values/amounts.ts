@@ -1,17 +1,8 @@
+import { readSize } from '../../../base/index.js';
 import { badValue } from '../usage-error.js';
 
 /** Maximum of the protocol's signed counters. */
 const INT64_MAX = (1n << 63n) - 1n;
-
-const SIZE_FACTORS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  k: 2 ** 10,
-  m: 2 ** 20,
-  g: 2 ** 30,
-  t: 2 ** 40,
-  p: 2 ** 50,
-};
 
 const CPU_DECIMALS = 9;
 
@@ -36,14 +27,13 @@ export function parseRatio(flag: string, text: string): number {
   return value;
 }
 
-/** An amount of memory in bytes: `512m`, `1.5g`, `64KiB`. Units are powers of 1024 and ignore case. */
+/** An amount of memory in bytes. */
 export function parseSize(flag: string, text: string): bigint {
-  const match = /^(\d+\.?\d*|\.\d+) ?(?:([kmgtp])i?b?|b)?$/i.exec(text);
-  const bytes = match === null ? NaN : Number(match[1]) * (SIZE_FACTORS[(match[2] ?? '').toLowerCase()] ?? NaN);
+  const bytes = readSize(text) ?? NaN;
   if (!(bytes < Number(INT64_MAX))) {
     throw badValue(flag, text, 'write an amount of memory with unit b, k, m, g, t or p, such as 512m');
   }
-  return BigInt(Math.trunc(bytes));
+  return BigInt(bytes);
 }
 
 /** A number of CPU cores, such as `0.5` or `2`, in billionths. */

@@ -1,4 +1,4 @@
-import { isWithin } from '../../../base/index.js';
+import { isWithin, readSize } from '../../../base/index.js';
 import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import {
   isGlobal,
@@ -18,7 +18,7 @@ export { isWithin };
 /** The options that every tmpfs mount of a task has anyway, and that are therefore accepted. Source: Docker Engine. */
 const TMPFS_DEFAULTS = ['', 'rw', 'noexec', 'nosuid', 'nodev'];
 
-const SIZE_OPTION = /^size=(\d+)([kmg]?)$/i;
+const SIZE_OPTION = /^size=(.*)$/i;
 
 const MODE_OPTION = /^mode=([0-7]{1,5})$/;
 
@@ -109,10 +109,9 @@ function tmpfsMount(text: string, key: string, remarks: Remarks): Mount {
   const [target = '', ...options] = text.split(/[:,]/);
   let mount: Mount = { type: 'tmpfs', target };
   for (const option of options) {
-    const [, digits, unit = ''] = SIZE_OPTION.exec(option) ?? [];
-    const size = Number(digits) * 1024 ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase());
+    const size = readSize(SIZE_OPTION.exec(option)?.[1] ?? '');
     const mode = MODE_OPTION.exec(option)?.[1];
-    if (digits !== undefined) mount = { ...mount, tmpfs: { ...mount.tmpfs, size } };
+    if (size !== undefined) mount = { ...mount, tmpfs: { ...mount.tmpfs, size } };
     else if (mode !== undefined) mount = { ...mount, tmpfs: { ...mount.tmpfs, mode: Number.parseInt(mode, 8) } };
     else if (option === 'exec') mount = { ...mount, tmpfs: { ...mount.tmpfs, exec: true } };
     else if (option === 'ro') mount = { ...mount, read_only: true };

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 
 import { containerOfSpec, type ServiceSpec } from '../../../../api/index.js';
-import { cutAt, listOf } from '../../../../base/index.js';
+import { cutAt, listOf, readSize } from '../../../../base/index.js';
 import { isAnonymousName } from '../../../../specs/kept-mounts.js';
 import { FOLDERS_LABEL } from '../../../../specs/labels.js';
 import { cleanPath } from '../../../data/model/index.js';
@@ -141,9 +141,8 @@ function tmpfsMount(target: string, text: string): Mount {
   const words = text.split(',');
   const values = new Map(words.filter((word) => !TMPFS_DEFAULTS.includes(word)).map((word) => cutAt(word, '=')));
   const size = values.get('size') ?? '0';
-  const [, digits, unit = ''] = /^(\d+)([kmg]?)$/i.exec(size) ?? [];
   const options = {
-    SizeBytes: digits === undefined ? size : Number(digits) * 1024 ** ['', 'k', 'm', 'g'].indexOf(unit.toLowerCase()),
+    SizeBytes: readSize(size) ?? size,
     Mode: Number.parseInt(values.get('mode') ?? '0', 8),
     Options: [...values]
       .filter(([name]) => name !== 'size' && name !== 'mode')
