@@ -16,13 +16,13 @@ const UNITS: Readonly<Record<string, bigint>> = {
   d: 86_400_000_000_000n,
 };
 
-const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/g;
+const PART = /(\d+(?:\.\d*)?|\.\d+) *(ns|us|µs|μs|ms|s|m|h|d) */g;
 const WHOLE = new RegExp(`^\\+?(?:0|(?:${PART.source})+)$`);
 
 /** Maximum number of significant digits after the point: a day has 8.64e13 nanoseconds. */
 const FRACTION_DIGITS = 14;
 
-/** Nanoseconds of a text such as `500ms`, `1h30m` or `7d`; undefined for any other. A day has 24 hours. */
+/** Nanoseconds of a text such as `500ms`, `1h30m`, `1h 30m` or `7d`; undefined for any other. A day has 24 hours. */
 export function readDurationNs(text: string): bigint | undefined {
   if (!WHOLE.test(text)) return undefined;
   let total = 0n;

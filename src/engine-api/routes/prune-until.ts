@@ -11,8 +11,8 @@ export function pruneUntilMs(values: readonly string[], nowMs: number): number |
   if (text === undefined) return undefined;
   if (values.length > 1) throw new ApiError('invalid-parameter', 'more than one until filter specified');
   if (/^\d{1,12}(\.\d{1,9})?$/.test(text)) return Number(text) * 1_000;
-  // Stock engines know no days.
-  const agoMs = text.includes('d') ? undefined : readDurationMs(text);
+  // Stock engines know no days, and take no blanks.
+  const agoMs = /[d ]/.test(text) ? undefined : readDurationMs(text);
   if (agoMs !== undefined) return nowMs - agoMs;
   const date = Date.parse(text);
   if (Number.isNaN(date)) {

@@ -116,7 +116,7 @@ describe('times', () => {
   });
 
   test('durations without unit, negative or longer than fits are refused', () => {
-    refuses(parseDuration, ['', '10', '-1s', '1w', '1s2', 's', '1 s', '9999999999h']);
+    refuses(parseDuration, ['', '10', '-1s', '1w', '1s2', 's', '1 0s', '9999999999h']);
   });
 
   const now = Date.UTC(2026, 0, 31, 12);

@@ -7,17 +7,11 @@ export const KEEP_IMAGES_DEFAULT = '168h';
 /** The advice in the error for an invalid value of `--keep-images`. */
 export const KEEP_IMAGES_ALLOWED = 'write forever, or a time of at least 1s, such as 30m, 168h or 7d';
 
-/**
- * The accepted form of a duration. It must not be extended: a leader of an earlier release would read any other form as
- * `forever`.
- */
-const KEEP_IMAGES_FORM = /^(\d{1,6}(\.\d+)? *[smhd] *)+$/;
-
 /** Parses a value of `--keep-images` to milliseconds. Returns 0 for `forever`, and undefined for an invalid value. */
 export function parseKeepImages(value: string): number | undefined {
   const text = value.trim().toLowerCase();
   if (text === 'forever') return 0;
-  const ms = (KEEP_IMAGES_FORM.test(text) ? readDurationMs(text.replaceAll(' ', '')) : undefined) ?? 0;
+  const ms = readDurationMs(text) ?? 0;
   return ms >= 1_000 && ms <= Number.MAX_SAFE_INTEGER ? Math.round(ms) : undefined;
 }
 

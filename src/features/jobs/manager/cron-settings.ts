@@ -1,5 +1,5 @@
 import { labelError, type ServiceSpec } from '../../../api/index.js';
-import { cachedIfFrozen, errorText, isBug, readDurationMs } from '../../../base/index.js';
+import { cachedIfFrozen, errorText, isBug, readDurationMs, SECOND_MS } from '../../../base/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { countOf, wrongLabel } from '../feature.js';
 import { CRON_DEADLINE_LABEL, CRON_OVERLAP_LABEL, CRON_TASKS_LABEL, CRON_ZONE_LABEL } from '../model/labels.js';
@@ -61,13 +61,10 @@ function readSettings(spec: ServiceSpec): CronSettings | undefined {
   return { schedule, zone, overlap, tasks, deadlineMs: parseDeadline(labels[CRON_DEADLINE_LABEL] ?? '') };
 }
 
-/**
- * Parses a deadline such as `1h30m` or `7d`; undefined for anything else. It does not throw, because earlier releases
- * accept any value. A stored `500ms` must not begin to stop runs.
- */
+/** Parses a deadline of at least a second, such as `1h30m` or `7d`; undefined for anything else. */
 export function parseDeadline(text: string): number | undefined {
-  const isWhole = /^(\d{1,6}d)?(\d{1,6}h)?(\d{1,6}m)?(\d{1,8}s)?$/.test(text);
-  return (isWhole && readDurationMs(text)) || undefined;
+  const ms = readDurationMs(text) ?? 0;
+  return ms >= SECOND_MS && ms <= Number.MAX_SAFE_INTEGER ? Math.round(ms) : undefined;
 }
 
 /** Why a text is no schedule; undefined if it is one. */

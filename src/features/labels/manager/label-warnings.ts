@@ -106,7 +106,7 @@ function idleDeadline(labels: Readonly<Record<string, string>>): string | undefi
   if (given === undefined) return undefined;
   if (labels[CRON_LABEL] === undefined) return `label ${CRON_DEADLINE_LABEL} has no effect without ${CRON_LABEL}`;
   if (parseDeadline(given) !== undefined) return undefined;
-  return `label ${CRON_DEADLINE_LABEL} has no effect: write whole days, hours, minutes or seconds, such as 1h30m or 7d`;
+  return `label ${CRON_DEADLINE_LABEL} has no effect: write a duration of at least 1s, such as 1h30m or 7d`;
 }
 
 function unknown(label: string): string | undefined {
