@@ -32,6 +32,7 @@ export * from './random.js';
 export * from './remedy.js';
 export * from './scratch.js';
 export * from './set-map.js';
+export * from './shell-env.js';
 export * from './shell.js';
 export * from './size.js';
 export * from './steady-clock.js';

@@ -1,13 +1,13 @@
 // The recovery file, with which a lost swarm is restored: a restic.env with three more lines.
 import type { SetRepositoryResponse } from '../../../api/index.js';
-import { decodeText, invalid } from '../../../base/index.js';
+import { decodeText, invalid, shellEnvLines } from '../../../base/index.js';
 
 export const RECOVERY_FILE_BYTES_MAX = 64 * 2 ** 10;
 
 const HEAD =
   '# Restores a swarm: swarmctl node add HOST --restore THIS_FILE. Whoever has it can read all secrets and data.';
 
-const OWN_LINE = /^\s*(SWARMKIT_(CLUSTER|IMAGE|KEY)\s*=|# Restores a swarm:)/;
+const OWN_NAMES = ['SWARMKIT_CLUSTER', 'SWARMKIT_IMAGE', 'SWARMKIT_KEY'];
 
 /** All that is needed to find and open the backups of a swarm. */
 export interface RecoveryFile {
@@ -32,15 +32,18 @@ export function recoveryText(keys: string, { clusterId, image, backupKey }: SetR
  * swarm's state, which workers and other swarms must not get.
  */
 export function onlyKeys(text: string): string {
-  const lines = text.split('\n').filter((line) => !OWN_LINE.test(line));
+  const isOwn = (line: string): boolean =>
+    /^\s*# Restores a swarm:/.test(line) || shellEnvLines(line).some(({ name = '' }) => OWN_NAMES.includes(name));
+  const lines = text.split('\n').filter((line) => !isOwn(line));
   return lines.join('\n').trimEnd();
 }
 
 /** Parses a recovery file. Throws InvalidArgument if one of its `SWARMKIT_` lines is missing. */
 export function parseRecoveryFile(bytes: Uint8Array, path: string): RecoveryFile {
   const text = decodeText(bytes, path);
+  const lines = shellEnvLines(text);
   const valueOf = (name: string): string => {
-    const value = new RegExp(`^\\s*${name}\\s*=\\s*['"]?([^\\s'"]+)`, 'm').exec(text)?.[1];
+    const value = lines.find((line) => line.name === name && line.value)?.value;
     if (value !== undefined) return value;
     throw invalid(`${path} has no line ${name}=…: name the file that swarmctl cluster backup --recovery-file wrote`);
   };

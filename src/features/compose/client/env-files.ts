@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { looseText } from '../../../base/index.js';
+import { looseText, shellEnvLines } from '../../../base/index.js';
 
 /**
  * Returns a message if Compose would silently misread an env file, because of its line ends or its encoding. The
@@ -21,8 +21,8 @@ export function misreadingOf(bytes: Uint8Array): string | undefined {
  * have meant the rest of the line as a part of the password.
  */
 export function cutPasswordIn(bytes: Uint8Array): string | undefined {
-  const lines = looseText(bytes).split(/\r\n?|\n/);
-  const at = lines.findIndex((line) => /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*[^\s'"#].*\s#/.test(line));
-  if (at < 0) return undefined;
-  return `line ${at + 1}: the password ends before " #", which begins a comment. Put the password in single quotes; a repository that backups have created with this line has only the part before " #"`;
+  const lines = shellEnvLines(looseText(bytes).replaceAll(/\r\n?/g, '\n'));
+  const cut = lines.find(({ name, isCut }) => name === 'RESTIC_PASSWORD' && isCut);
+  if (cut === undefined) return undefined;
+  return `line ${cut.number}: the password ends before " #", which begins a comment. Put the password in single quotes; a repository that backups have created with this line has only the part before " #"`;
 }

@@ -4,8 +4,9 @@ import { decodeText, encodingOf, invalid, isWithin, looseText } from '../../../b
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
+import { namesIn } from '../../variables/model/env-file.js';
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
-import { DOT_ENV, envFileText, namesIn, variableOf } from '../../variables/model/variables.js';
+import { DOT_ENV, envFileText, variableOf } from '../../variables/model/variables.js';
 import { parseProject, type Named } from '../model/project.js';
 import { messageOf } from './compose-messages.js';
 import type { Toolchain } from './deps.js';

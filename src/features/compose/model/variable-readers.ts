@@ -1,15 +1,11 @@
 import { cutAt } from '../../../base/index.js';
+import { inheritedNamesIn, namesIn } from '../../variables/model/env-file.js';
 import { WHOLE_PROJECT } from '../../variables/model/uses.js';
-import { DOT_ENV, namesIn } from '../../variables/model/variables.js';
+import { DOT_ENV } from '../../variables/model/variables.js';
 import type { Named } from './project.js';
 
 /** A reference to a variable, or `$$`, which is a literal dollar sign. */
 const REFERENCE = /\$(?:\$|\{?([A-Za-z_]\w*))/g;
-
-/**
- * Matches a line of an env file that has a name and no value. Such a line takes the value from the shell or from .env.
- */
-const BARE_LINE = /^[ \t]*(?:export[ \t]+)?(\w+)[ \t\r]*$/gm;
 
 /**
  * Matches the variables that Compose and the programs which it starts read themselves, so that they always count as
@@ -131,5 +127,5 @@ function referencesIn(text: string): readonly string[] {
 }
 
 function namesReadBy(envFile: string): readonly string[] {
-  return [...referencesIn(envFile), ...[...envFile.matchAll(BARE_LINE)].flatMap(([, name]) => name ?? [])];
+  return [...referencesIn(envFile), ...inheritedNamesIn(envFile)];
 }

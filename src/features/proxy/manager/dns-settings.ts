@@ -13,7 +13,16 @@ import {
   type DnsChallenge,
   type OrderCertificateRequest,
 } from '../../../api/index.js';
-import { argv, commandLine, invalid, listOf, refusal, type Clock, type Random } from '../../../base/index.js';
+import {
+  argv,
+  commandLine,
+  invalid,
+  listOf,
+  refusal,
+  shellEnvLines,
+  type Clock,
+  type Random,
+} from '../../../base/index.js';
 import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DNS_RECORDS } from '../model/certificates.js';
@@ -26,8 +35,6 @@ const NAMES_MAX = 100;
 const VARIABLES_BYTES_MAX = 32 * 1024;
 
 const OFFICIAL_IMAGE = /(^|\/)goacme\/lego([:@]|$)/;
-const ASSIGNMENT = /^(?:export\s+)?([A-Z_][A-Z\d_]*|(?:https?|no)_proxy)\s*=(.*)$/;
-const QUOTED = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\.)*)")\s*(?:#.*)?$/;
 
 /**
  * Stores that a name is ordered by the DNS challenge, and with which provider. The name keeps its current certificate,
@@ -75,16 +82,11 @@ export function orderByDns(
  * show a line's text, because it may contain a key.
  */
 export function providerVariables(text: string): readonly (readonly [name: string, value: string])[] {
-  return text.split('\n').flatMap((line, at) => {
-    if (/^\s*(#|$)/.test(line)) return [];
-    const [, name, rest = ''] = ASSIGNMENT.exec(line.trim()) ?? [];
-    if (name === undefined) throw invalid(`--env-file: line ${at + 1} is not NAME=value with a name in capitals`);
-    if (name === 'PATH') throw invalid(`--env-file: line ${at + 1} sets PATH: remove it`);
-    if (!/^\s*['"]/.test(rest)) return [[name, rest.replace(/\s#.*/, '').trim()] as const];
-    const [, single, double] = QUOTED.exec(rest) ?? [];
-    const value = single ?? double?.replaceAll(/\\(["\\$])/g, '$1');
-    if (value === undefined) throw invalid(`--env-file: the quotes in line ${at + 1} do not enclose the value`);
-    return [[name, value] as const];
+  return shellEnvLines(text).map(({ number, name, value }) => {
+    if (name === undefined) throw invalid(`--env-file: line ${number} is not NAME=value with a name in capitals`);
+    if (name === 'PATH') throw invalid(`--env-file: line ${number} sets PATH: remove it`);
+    if (value === undefined) throw invalid(`--env-file: the quotes in line ${number} do not enclose the value`);
+    return [name, value];
   });
 }
 

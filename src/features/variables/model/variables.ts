@@ -12,10 +12,6 @@ const TOO_LARGE = `the variables of a stack may have ${VARIABLES_BYTES_MAX / 102
 /** The names that Compose takes in an env file. */
 const NAME = /^[\p{L}\p{N}_.[\]-]+$/u;
 
-/** Matches one assignment, with all lines of a quoted value, so that none of those is mistaken for a name. */
-const ASSIGNMENT =
-  /^[ \t\ufeff]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:][ \t]*("(?:\\[^]|[^"\\])*"|'(?:\\[^]|[^'\\])*'|.*)/gm;
-
 const ESCAPES: Readonly<Record<string, string>> = { '\\': '\\\\', '"': '\\"', $: '$$', '\n': '\\n', '\r': '\\r' };
 
 type Key = Pick<StackVariable, 'file' | 'name'>;
@@ -70,12 +66,4 @@ export function valueIn(input: Uint8Array): string {
 export function envFileText(variables: readonly StackVariable[]): string {
   const escaped = (value: string): string => value.replace(/[\\"$\n\r]/g, (one) => ESCAPES[one] ?? one);
   return variables.map(({ name, value }) => `${name}="${escaped(value)}"\n`).join('');
-}
-
-/** The names to which an env file gives a value that is not empty. Only Compose reads the values. */
-export function namesIn(text: string): string[] {
-  const names = [...text.matchAll(ASSIGNMENT)].flatMap(([, name = '', value = '']) =>
-    /^(""|''|\s*)$/.test(value) ? [] : name,
-  );
-  return [...new Set(names)].sort();
 }

@@ -1,4 +1,5 @@
 # Reads lines of NAME=value and runs none of them. A message never quotes a line, which may hold a password.
+# The rules are those of src/base/shell-env.ts. Jobs need not have iconv, so they read only ASCII in UTF-16.
 as_text() {
   nuls=$(tr -cd '\000' <"$1" | wc -c) ascii=$(tr -cd '\t\n\r -~' <"$1" | wc -c)
   if [ "$nuls" -eq 0 ]; then sed "1s/^$(printf '\357\273\277')//" "$1"
