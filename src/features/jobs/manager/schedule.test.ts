@@ -40,12 +40,16 @@ describe('a schedule', () => {
     ['60 * * * *', 'minute: "60" is not a number from 0 to 59'],
     ['* * 0 * *', 'day of the month: "0"'],
     ['* * * foo *', 'or jan, feb'],
-    ['*/0 * * * *', 'step: "0"'],
-    ['5-1 * * * *', 'ends before it begins'],
-    ['1-2-3 * * * *', 'is not a range'],
-    ['*/2/2 * * * *', 'two steps'],
+    ['*/0 * * * *', 'minute: "*/0"'],
+    ['* 5-1 * * *', 'hour: "5-1"'],
+    ['1-2-3 * * * *', 'minute: "1-2-3"'],
+    ['*/2/2 * * * *', 'minute: "*/2/2"'],
     ['@reboot', 'known words are @hourly'],
-    ['1,, * * * *', 'minute: ""'],
+    ['1,, * * * *', 'minute: "1,,"'],
+    ['0 0 L * *', 'day of the month: "l"'],
+    ['0 0 15W * *', 'day of the month: "15w"'],
+    ['0 0 * * fri#2', 'day of the week: "fri#2"'],
+    ['0 0 * * 8', 'day of the week: "8"'],
   ])('refuses %s', (expression, problem) => {
     expect(() => parseSchedule(expression)).toThrow(problem);
   });
@@ -80,6 +84,12 @@ describe('when clocks change', () => {
     expect(howe).toEqual(['2026-10-03T15:30']);
     const santiago = timesBetween('@daily', 'America/Santiago', '2026-09-05T12:00Z', '2026-09-06T12:00Z');
     expect(santiago).toEqual(['2026-09-06T04:00']);
+  });
+
+  it('a time in a gap that ends at midnight runs on the next day', () => {
+    // Nuuk: 23:00 becomes 00:00 on 28 March 2026.
+    const nuuk = timesBetween('30 23 * * *', 'America/Nuuk', '2026-03-28T12:00Z', '2026-03-29T12:00Z');
+    expect(nuuk).toEqual(['2026-03-29T01:00']);
   });
 });
 
@@ -125,9 +135,11 @@ describe('hourly schedules', () => {
 });
 
 it.each([
-  ['sat-sun', [6, 0]],
-  ['5-0', [5, 6, 0]],
-  ['mon-sun/3', [1, 4, 0]],
+  ['sat-sun', [0, 6]],
+  ['5-0', [0, 5, 6]],
+  ['mon-sun/3', [0, 1, 4]],
+  ['3/2', [0, 3, 5]],
+  ['0-sun', [0]],
   ['sun-sun', [0]],
 ])('takes Sunday as the end of the range %s', (range, days) => {
   expect([...parseSchedule(`0 3 * * ${range}`).weekdays]).toEqual(days);

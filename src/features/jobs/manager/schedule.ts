@@ -1,4 +1,6 @@
-import { invalid } from '../../../base/index.js';
+import { CronPattern } from 'croner';
+
+import { invalid, type SwarmError } from '../../../base/index.js';
 
 /** Recurring times, as in the first five columns of a crontab. */
 export interface Schedule {
@@ -18,47 +20,38 @@ interface Field {
   readonly name: string;
   readonly least: number;
   readonly most: number;
-  readonly names?: readonly string[];
+  readonly words?: string;
 }
 
-const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec'];
-const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
+/** In the order of a crontab, by croner's names. */
+const FIELDS = {
+  minute: { name: 'minute', least: 0, most: 59 },
+  hour: { name: 'hour', least: 0, most: 23 },
+  day: { name: 'day of the month', least: 1, most: 31 },
+  month: { name: 'month', least: 1, most: 12, words: 'jan, feb and so on' },
+  dayOfWeek: { name: 'day of the week', least: 0, most: 7, words: 'sun, mon and so on' },
+} satisfies Record<string, Field>;
 
-const MINUTE: Field = { name: 'minute', least: 0, most: 59 };
-const HOUR: Field = { name: 'hour', least: 0, most: 23 };
-const DAY: Field = { name: 'day of the month', least: 1, most: 31 };
-const MONTH: Field = { name: 'month', least: 1, most: 12, names: ['', ...MONTHS] };
-/** 7 is also Sunday. */
-const WEEKDAY: Field = { name: 'day of the week', least: 0, most: 7, names: WEEKDAYS };
+/** Leaves out croner's additions to a crontab: `L`, `W`, `#`, `?` and `+`. */
+const CRONTAB_COLUMN = /^(?:[\d*,/-]|[a-z]{3})+$/;
 
-const SHORTHANDS: Readonly<Record<string, string>> = {
-  '@hourly': '0 * * * *',
-  '@daily': '0 0 * * *',
-  '@midnight': '0 0 * * *',
-  '@weekly': '0 0 * * 0',
-  '@monthly': '0 0 1 * *',
-  '@yearly': '0 0 1 1 *',
-  '@annually': '0 0 1 1 *',
-};
+const SHORTHANDS = ['@hourly', '@daily', '@midnight', '@weekly', '@monthly', '@yearly', '@annually'];
 
-/** Parses an expression such as `0 3 * * *`. @throws Error that names the wrong column. */
+/** Parses an expression such as `0 3 * * *`. @throws SwarmError that names the wrong column. */
 export function parseSchedule(text: string): Schedule {
   const trimmed = text.trim().toLowerCase();
-  const columns = (SHORTHANDS[trimmed] ?? trimmed).split(/\s+/);
-  const [minute = '', hour = '', day = '', month = '', weekday = ''] = columns;
-  if (trimmed.startsWith('@') && SHORTHANDS[trimmed] === undefined) {
-    throw invalid(`known words are ${Object.keys(SHORTHANDS).join(', ')}`);
-  }
-  if (columns.length !== 5) {
-    throw invalid('must have five fields: minute, hour, day of the month, month, day of the week');
-  }
-  const weekdays = valuesOf(weekday, WEEKDAY);
+  if (trimmed.startsWith('@') && !SHORTHANDS.includes(trimmed))
+    throw invalid(`known words are ${SHORTHANDS.join(', ')}`);
+  const pattern = trimmed.startsWith('@') ? new CronPattern(trimmed) : patternOf(trimmed.split(/\s+/));
+  const [, hour = '', day = '', , weekday = ''] = pattern.pattern.split(' ');
+  const valuesOf = (key: keyof typeof FIELDS): ReadonlySet<number> =>
+    new Set(pattern[key].flatMap((isOn, at) => (isOn === 0 ? [] : at + FIELDS[key].least)));
   return {
-    minutes: valuesOf(minute, MINUTE),
-    hours: valuesOf(hour, HOUR),
-    days: valuesOf(day, DAY),
-    months: valuesOf(month, MONTH),
-    weekdays: new Set([...weekdays].map((value) => value % 7)),
+    minutes: valuesOf('minute'),
+    hours: valuesOf('hour'),
+    days: valuesOf('day'),
+    months: valuesOf('month'),
+    weekdays: valuesOf('dayOfWeek'),
     eitherDay: !day.startsWith('*') && !weekday.startsWith('*'),
     everyHour: hour.startsWith('*'),
   };
@@ -72,34 +65,33 @@ export function isOnDay(schedule: Schedule, month: number, day: number, weekday:
   return schedule.eitherDay ? byDay || byWeekday : byDay && byWeekday;
 }
 
-function valuesOf(column: string, field: Field): ReadonlySet<number> {
-  const values = new Set<number>();
-  for (const part of column.split(',')) {
-    const [range = '', step, ...rest] = part.split('/');
-    const every = step === undefined ? 1 : numberOf(step, { name: 'step', least: 1, most: field.most });
-    if (rest.length > 0) throw invalid(`${field.name}: ${part} has two steps`);
-    const [from, to] = rangeOf(range, field, step !== undefined);
-    if (to < from) throw invalid(`${field.name}: ${range} ends before it begins`);
-    for (let value = from; value <= to; value += every) values.add(value);
+function patternOf(columns: readonly string[]): CronPattern {
+  if (columns.length !== 5) {
+    throw invalid('must have five fields: minute, hour, day of the month, month, day of the week');
   }
-  return values;
+  const fields = Object.values<Field>(FIELDS);
+  const forCroner = fields.map((field, at) => {
+    const column = columns[at] ?? '';
+    if (!CRONTAB_COLUMN.test(column)) throw wrongColumn(field, column);
+    return withPlainRanges(column, field);
+  });
+  try {
+    return new CronPattern(forCroner.join(' '));
+  } catch (error) {
+    const at = Object.keys(FIELDS).indexOf((error as { readonly field?: string }).field ?? '');
+    const field = fields[at];
+    throw field === undefined ? error : wrongColumn(field, columns[at] ?? '');
+  }
 }
 
-function rangeOf(range: string, field: Field, hasStep: boolean): readonly [from: number, to: number] {
-  if (range === '*') return [field.least, field === WEEKDAY ? 6 : field.most];
-  const [first = '', last, ...rest] = range.split('-');
-  if (rest.length > 0) throw invalid(`${field.name}: ${range} is not a range such as 1-5`);
-  const from = numberOf(first, field);
-  if (last === undefined) return [from, hasStep ? field.most : from];
-  const to = numberOf(last, field);
-  // Sunday may end a range, as in `sat-sun`. Source: cronie.
-  return [from, field === WEEKDAY && to === 0 && from > 0 ? 7 : to];
+/** Spells out two forms of cronie: `5/2` runs to the last value, and Sunday may end a range, as in `5-0`. */
+function withPlainRanges(column: string, field: Field): string {
+  const closed = column.replaceAll(/(?<=^|,)(\w+)\//g, `$1-${field.most}/`);
+  if (field !== FIELDS.dayOfWeek) return closed;
+  return closed.replaceAll(/\b(?:sun|0+)\b/g, '0').replaceAll(/(?<!\b0)-0\b/g, '-7');
 }
 
-function numberOf(text: string, { name, least, most, names }: Field): number {
-  const named = text === '' ? -1 : (names?.indexOf(text) ?? -1);
-  const value = named >= 0 ? named : /^\d{1,2}$/.test(text) ? Number(text) : NaN;
-  if (value >= least && value <= most) return value;
-  const words = names === undefined ? '' : `, or ${names.filter((each) => each !== '').join(', ')}`;
-  throw invalid(`${name}: ${JSON.stringify(text)} is not a number from ${least} to ${most}${words}`);
+function wrongColumn({ name, least, most, words }: Field, column: string): SwarmError {
+  const values = `a number from ${least} to ${most}${words === undefined ? '' : `, or ${words}`}`;
+  return invalid(`${name}: ${JSON.stringify(column)} is not ${values}, nor a form such as "*", "1,5", "1-5" or "*/2"`);
 }
