@@ -76,6 +76,9 @@ describe('tables', () => {
 test('texts are measured and cut as terminals draw them', () => {
   expect(displayWidth('日本')).toBe(4);
   expect(displayWidth('e\u0301')).toBe(1);
+  expect(['👨‍👩‍👧‍👦', '👍🏽', '🇩🇪', '❤️'].map(displayWidth)).toEqual([2, 2, 2, 2]);
+  expect(['✓', '…', '→', 'Ж'].map(displayWidth)).toEqual([1, 1, 1, 1]);
+  expect(fit('ЖЖЖЖabcdefgh', 6)).toBe('ЖЖЖЖa…');
   expect(fit('日本語', 5)).toBe('日本…');
   expect(fit('abc', 3)).toBe('abc');
   expect(fit('abc', 0)).toBe('');
