@@ -1,3 +1,4 @@
+import { once, type EventEmitter } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 
 import { extract, pack, type Header } from 'tar-stream';
@@ -46,11 +47,11 @@ async function* exported(): AsyncGenerator<Buffer> {
 }
 
 /** A tar entry whose content is the same buffer again and again. */
-function* largeFile(): Generator<Buffer> {
-  const header = Buffer.alloc(512);
-  header.write('srv/blob');
-  header.write(LARGE_FILE_BYTES.toString(8), 124);
-  yield header;
+async function* largeFile(): AsyncGenerator<Buffer> {
+  const archive = pack();
+  archive.entry({ name: 'srv/blob', size: LARGE_FILE_BYTES }).on('error', () => undefined);
+  const [header] = await once(archive as unknown as EventEmitter, 'data');
+  yield header as Buffer;
   const piece = Buffer.alloc(2 ** 20);
   for (let bytes = 0; bytes < LARGE_FILE_BYTES; bytes += piece.length) yield piece;
 }

@@ -1,21 +1,11 @@
+import { once, type EventEmitter } from 'node:events';
+
+import type { Header } from 'tar-stream';
+
 import { Code, SwarmError } from '../../../base/index.js';
 
 /** A header, and the unit to which contents are padded. Source: POSIX, pax. */
 const BLOCK_BYTES = 512;
-
-/** Where a header has its fields. */
-const FIELDS = {
-  name: [0, 100],
-  size: [124, 136],
-  type: [156, 157],
-  link: [157, 257],
-  prefix: [345, 500],
-} as const;
-
-const HARD_LINK = '1';
-
-/** Its content holds those fields of the next header that do not fit there. Engines write no other kind of extension. */
-const EXTENDED = 'x';
 
 export interface TarEntry {
   /** Such as `/srv/db.sqlite3`. */
@@ -26,62 +16,58 @@ export interface TarEntry {
 }
 
 /**
- * Passes on the chosen entries of an engine's tar archive, byte for byte. A library would decode the names, which need
- * not be UTF-8. Throws if the archive ends early.
+ * Passes on the chosen entries of a tar archive, byte for byte. The library only says where they are: if it wrote them
+ * anew, it would change names and attributes that are not UTF-8. Throws if the archive is damaged or ends early.
  */
 export async function* filterTar(
   archive: AsyncIterable<Buffer>,
   isKept: (entry: TarEntry) => Promise<boolean>,
 ): AsyncGenerator<Buffer, void, undefined> {
-  await using reader = new ByteReader(archive[Symbol.asyncIterator]());
-  for (;;) {
-    const first = await reader.take(BLOCK_BYTES);
-    if (first.every((byte) => byte === 0)) break;
-    const isExtended = fieldOf(first, 'type') === EXTENDED;
-    const records = isExtended ? await reader.take(padded(sizeOf(first))) : Buffer.alloc(0);
-    const header = isExtended ? await reader.take(BLOCK_BYTES) : first;
-    const entry = entryOf(header, fieldsIn(records));
-    const keeps = await isKept(entry);
-    if (keeps) yield isExtended ? Buffer.concat([first, records, header]) : header;
-    for await (const piece of reader.pieces(padded(entry.size))) if (keeps) yield piece;
+  const parser = (await import('tar-stream')).extract();
+  const events = parser as unknown as EventEmitter;
+  const found: { readonly entry: TarEntry; readonly end: number }[] = [];
+  parser.on('entry', (header, content, next) => {
+    // The offset is that of the entry's last header.
+    const blocks = 1 + Math.ceil(header.size / BLOCK_BYTES);
+    found.push({ entry: entryOf(header), end: content.offset + blocks * BLOCK_BYTES });
+    content.on('error', (error) => parser.destroy(error));
+    content.on('end', () => next()).resume();
+  });
+  const isWhole = once(events, 'finish').then(
+    () => true,
+    () => false,
+  );
+  /** The bytes from `offset` on, which wait until the parser has said whose they are. */
+  let waiting: Buffer = Buffer.alloc(0);
+  let offset = 0;
+  let current = { end: 0, isKept: false };
+  async function* passOn(): AsyncGenerator<Buffer, void, undefined> {
+    for (;;) {
+      const piece = waiting.subarray(0, current.end - offset);
+      waiting = waiting.subarray(piece.length);
+      offset += piece.length;
+      if (current.isKept && piece.length > 0) yield piece;
+      const next = offset < current.end ? undefined : found.shift();
+      if (next === undefined) return;
+      current = { end: next.end, isKept: await isKept(next.entry) };
+    }
   }
+  for await (const data of archive) {
+    if (parser.destroyed) break;
+    if (!parser.write(data)) await once(events, 'drain').catch(() => undefined);
+    waiting = waiting.length === 0 ? data : Buffer.concat([waiting, data]);
+    yield* passOn();
+  }
+  parser.end(undefined);
+  if (!(await isWhole)) throw damaged();
+  yield* passOn();
+  // The library also takes an archive that breaks off between two entries, without the empty block of its end.
+  if (waiting.length < BLOCK_BYTES || waiting.some((byte) => byte !== 0)) throw damaged();
   yield Buffer.alloc(2 * BLOCK_BYTES);
 }
 
-function entryOf(header: Buffer, extended: ReadonlyMap<string, string>): TarEntry {
-  const name = extended.get('path') ?? `${fieldOf(header, 'prefix')}/${fieldOf(header, 'name')}`;
-  const link = extended.get('linkpath') ?? fieldOf(header, 'link');
-  return {
-    path: absolute(name),
-    size: Number(extended.get('size') ?? sizeOf(header)),
-    linkedPath: fieldOf(header, 'type') === HARD_LINK ? absolute(link) : undefined,
-  };
-}
-
-/** Each record is `LENGTH KEY=VALUE\n`, and its length counts all of its bytes. */
-function fieldsIn(records: Buffer): ReadonlyMap<string, string> {
-  const fields = new Map<string, string>();
-  for (let at = 0; at < records.length && records[at] !== 0; ) {
-    const space = records.indexOf(' ', at);
-    const equals = records.indexOf('=', space);
-    const end = at + Number(records.toString('latin1', at, space));
-    const isRecord = at < space && space < equals && equals < end;
-    if (!isRecord) throw damaged();
-    fields.set(records.toString('utf8', space + 1, equals), records.toString('utf8', equals + 1, end - 1));
-    at = end;
-  }
-  return fields;
-}
-
-function fieldOf(header: Buffer, name: keyof typeof FIELDS): string {
-  const field = header.subarray(...FIELDS[name]);
-  return field.toString('utf8', 0, field.includes(0) ? field.indexOf(0) : field.length);
-}
-
-function sizeOf(header: Buffer): number {
-  const size = Number.parseInt(fieldOf(header, 'size'), 8);
-  if (Number.isNaN(size)) throw damaged();
-  return size;
+function entryOf({ name, size, type, linkname }: Header): TarEntry {
+  return { path: absolute(name), size, linkedPath: type === 'link' ? absolute(linkname ?? '') : undefined };
 }
 
 function absolute(name: string): string {
@@ -89,41 +75,6 @@ function absolute(name: string): string {
   return `/${steps.join('/')}`;
 }
 
-function padded(bytes: number): number {
-  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
-}
-
 function damaged(): SwarmError {
   return new SwarmError(Code.DATA_LOSS, "the engine's archive is damaged or incomplete");
-}
-
-/** Hands out a stream in the lengths that are asked for. */
-class ByteReader implements AsyncDisposable {
-  #rest: Buffer = Buffer.alloc(0);
-
-  constructor(private readonly chunks: AsyncIterator<Buffer>) {}
-
-  async take(bytes: number): Promise<Buffer> {
-    const pieces: Buffer[] = [];
-    for await (const piece of this.pieces(bytes)) pieces.push(piece);
-    return Buffer.concat(pieces);
-  }
-
-  async *pieces(bytes: number): AsyncGenerator<Buffer, void, undefined> {
-    for (let left = bytes; left > 0; ) {
-      if (this.#rest.length === 0) {
-        const next = await this.chunks.next();
-        if (next.done === true) throw damaged();
-        this.#rest = next.value;
-      }
-      const piece = this.#rest.subarray(0, left);
-      this.#rest = this.#rest.subarray(piece.length);
-      left -= piece.length;
-      yield piece;
-    }
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.chunks.return?.();
-  }
 }
