@@ -11,7 +11,6 @@ import {
   readSequence,
   Tag,
   textValue,
-  timeValue,
   type DerElement,
 } from './der.js';
 import { parsePem, pemText } from './pem.js';
@@ -102,15 +101,14 @@ function parseNew(der: Uint8Array, what: string): Certificate {
   try {
     const native = new X509Certificate(der);
     const fields = fieldsOf(der);
-    const [notBefore, notAfter] = children(fields.validity);
     const [algorithm] = children(fields.signature);
     if (!SIGNATURES.some((hex) => isOid(algorithm, hex))) throw unsupportedSignature(algorithm);
     return {
       native,
       pem: pemText('CERTIFICATE', der),
       ...namesOf(fields.subject),
-      notBeforeMs: timeValue(notBefore),
-      notAfterMs: timeValue(notAfter),
+      notBeforeMs: timeOf(native.validFrom),
+      notAfterMs: timeOf(native.validTo),
       subject: fields.subject.raw,
       issuer: fields.issuer.raw,
       spki: fields.spki.raw,
@@ -165,7 +163,6 @@ function unsupportedSignature(algorithm: DerElement | undefined): SwarmError {
 interface Fields {
   readonly signature: DerElement;
   readonly issuer: DerElement;
-  readonly validity: DerElement;
   readonly subject: DerElement;
   readonly spki: DerElement;
   readonly extensions: readonly DerElement[];
@@ -185,7 +182,6 @@ function fieldsOf(der: Uint8Array): Fields {
   return {
     signature,
     issuer,
-    validity,
     subject,
     spki,
     extensions: extensions === undefined ? [] : readSequence(extensions.content),
@@ -202,6 +198,13 @@ function namesOf(subject: DerElement): Pick<Certificate, 'commonName' | 'organiz
     organizations: all(ORGANIZATION),
     organizationalUnits: all(ORGANIZATIONAL_UNIT),
   };
+}
+
+/** @param text as OpenSSL prints a time, which it does not check while it parses a certificate. */
+function timeOf(text: string): number {
+  const ms = Date.parse(text);
+  if (Number.isNaN(ms)) throw invalid('its validity is malformed');
+  return ms;
 }
 
 /** The basic constraints: whether it is a CA, and optionally the length of a path. Source: RFC 5280 4.2.1.9. */

@@ -1,3 +1,5 @@
+// DER for what every node needs and node:crypto lacks: a certificate's exact names, its path length and its
+// algorithms, a CSR, and a key encrypted as Docker reads it. The X.509 library is too large for workers.
 import { invalid, type SwarmError } from '../base/index.js';
 
 /** A DER element. `raw` includes tag and length. */
@@ -13,9 +15,7 @@ export const Tag = {
   INTEGER: 0x02,
   OCTET_STRING: 0x04,
   BIT_STRING: 0x03,
-  NULL: 0x05,
   OID: 0x06,
-  UTC_TIME: 0x17,
   SEQUENCE: 0x30,
   SET: 0x31,
   CONTEXT_0: 0xa0,
@@ -61,16 +61,6 @@ export function textValue(element: DerElement | undefined): string {
   if (tag === UTF8_STRING) return new TextDecoder().decode(content);
   if (tag === BMP_STRING) return new TextDecoder('utf-16be').decode(content);
   throw malformed();
-}
-
-/** Decodes a UTCTime or GeneralizedTime, in milliseconds. Source: RFC 5280 4.1.2.5. */
-export function timeValue(element: DerElement | undefined): number {
-  const text = Buffer.from(element?.content ?? []).toString('latin1');
-  const century = Number(text.slice(0, 2)) < 50 ? '20' : '19';
-  const whole = element?.tag === Tag.UTC_TIME ? `${century}${text}` : text;
-  const ms = Date.parse(whole.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z'));
-  if (Number.isNaN(ms)) throw malformed();
-  return ms;
 }
 
 /** Encodes an OBJECT IDENTIFIER. `hex` is its encoded content. */

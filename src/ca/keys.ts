@@ -1,17 +1,8 @@
+import { createPrivateKey, createPublicKey } from 'node:crypto';
+
 import { Code, errorText, invalid, SwarmError } from '../base/index.js';
 import type { CryptoKey, WebCrypto } from './crypto.js';
-import {
-  children,
-  contentOf,
-  der,
-  derInteger,
-  derOid,
-  isOid,
-  readElements,
-  readSequence,
-  Tag,
-  type DerElement,
-} from './der.js';
+import { children, isOid, readSequence, Tag, type DerElement } from './der.js';
 import { parsePem, pemText, type PemBlock } from './pem.js';
 
 /** Kinds of keys that swarm certificates may use. */
@@ -38,6 +29,12 @@ const CURVES: readonly (readonly [oid: string, curve: 'P-256' | 'P-384' | 'P-521
   ['2b81040022', 'P-384'],
   ['2b81040023', 'P-521'],
 ];
+
+/** The forms of private keys besides PKCS#8, by their PEM types. */
+const OTHER_FORMS = new Map<string, 'sec1' | 'pkcs1'>([
+  ['EC PRIVATE KEY', 'sec1'],
+  ['RSA PRIVATE KEY', 'pkcs1'],
+]);
 
 /** Minimum size of an RSA key. Source: SwarmKit. */
 const RSA_BITS_MIN = 2048;
@@ -91,20 +88,18 @@ async function importPrivateKey(crypto: WebCrypto, pkcs8: Uint8Array, what: stri
     const spki = new Uint8Array(await crypto.subtle.exportKey('spki', publicKey));
     return { kind: kindOfPublicKey(spki), pkcs8, spki, signingKey, publicKey };
   } catch (error) {
-    throw new SwarmError(Code.INVALID_ARGUMENT, `${what}: malformed private key (${errorText(error)})`, {
-      cause: error,
-    });
+    throw malformedKey(what, error);
   }
+}
+
+function malformedKey(what: string, cause: unknown): SwarmError {
+  return new SwarmError(Code.INVALID_ARGUMENT, `${what}: malformed private key (${errorText(cause)})`, { cause });
 }
 
 /** The kind of a public key (SubjectPublicKeyInfo). Throws InvalidArgument if certificates may not use it. */
 export function kindOfPublicKey(spki: Uint8Array): KeyKind {
-  const [algorithm, bits] = readSequence(spki);
-  const kind = kindOfAlgorithm(algorithm);
-  if (kind.kind === 'ec') return kind;
-  // The first byte of a BIT STRING is the number of unused bits.
-  const modulus = contentOf(readSequence(contentOf(bits, Tag.BIT_STRING).subarray(1))[0], Tag.INTEGER);
-  return checkedRsa(bitLength(modulus));
+  const kind = kindOfAlgorithm(readSequence(spki)[0]);
+  return kind.kind === 'ec' ? kind : checkedRsa(rsaBits(spki));
 }
 
 /** Web Cryptography parameters for signing, with the same hashes as in SwarmKit. */
@@ -138,33 +133,23 @@ function checkedRsa(bits: number): KeyKind {
   return { kind: 'rsa', bits };
 }
 
-function bitLength(integer: Uint8Array): number {
-  const start = integer.findIndex((byte) => byte !== 0);
-  if (start < 0) return 0;
-  return (integer.length - start) * 8 - (Math.clz32(integer[start] ?? 0) - 24);
-}
-
-function toPkcs8(block: PemBlock, what: string): Uint8Array {
-  switch (block.type) {
-    case 'PRIVATE KEY':
-      return block.der;
-    case 'EC PRIVATE KEY':
-      return sec1ToPkcs8(block.der);
-    case 'RSA PRIVATE KEY':
-      return wrapPkcs8(der(Tag.SEQUENCE, derOid(RSA_ENCRYPTION), der(Tag.NULL)), block.der);
-    default:
-      throw invalid(`${what}: keys of the form ${block.type} are not supported`);
+function rsaBits(spki: Uint8Array): number {
+  try {
+    const key = createPublicKey({ key: Buffer.from(spki), format: 'der', type: 'spki' });
+    return key.asymmetricKeyDetails?.modulusLength ?? 0;
+  } catch {
+    throw invalid('malformed RSA key');
   }
 }
 
-/** SEC 1 has the curve in an optional `[0]`; PKCS#8 has it outside of the key. */
-function sec1ToPkcs8(sec1: Uint8Array): Uint8Array {
-  const parameters = readSequence(sec1).find(({ tag }) => tag === Tag.CONTEXT_0);
-  const curve = parameters === undefined ? undefined : readElements(parameters.content)[0];
-  if (curve?.tag !== Tag.OID) throw invalid('unsupported ECDSA key parameters');
-  return wrapPkcs8(der(Tag.SEQUENCE, derOid(EC_PUBLIC_KEY), curve.raw), sec1);
-}
-
-function wrapPkcs8(algorithm: Uint8Array, key: Uint8Array): Uint8Array {
-  return der(Tag.SEQUENCE, derInteger(0), algorithm, der(Tag.OCTET_STRING, key));
+function toPkcs8(block: PemBlock, what: string): Uint8Array {
+  if (block.type === 'PRIVATE KEY') return block.der;
+  const type = OTHER_FORMS.get(block.type);
+  if (type === undefined) throw invalid(`${what}: keys of the form ${block.type} are not supported`);
+  try {
+    const key = createPrivateKey({ key: Buffer.from(block.der), format: 'der', type });
+    return new Uint8Array(key.export({ format: 'der', type: 'pkcs8' }));
+  } catch (error) {
+    throw malformedKey(what, error);
+  }
 }
