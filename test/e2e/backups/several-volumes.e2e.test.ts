@@ -10,7 +10,7 @@ import { MACHINES } from '../../support/installation/machines.js';
 import { importPostgres } from '../../support/images/postgres-image.js';
 import { requires, RESTIC } from '../../support/runner/requirements.js';
 import { importRestic, startResticServer, type ResticServer } from '../../support/images/restic-image.js';
-import { RestoreProject } from '../../support/backups/restore-project.js';
+import { ON_EVERY_NODE, RestoreProject } from '../../support/backups/restore-project.js';
 import { nodeIs } from '../../support/lab/swarm.js';
 import { SWARMD } from '../../support/lab/swarmd.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
@@ -33,6 +33,7 @@ const postgres = (name: string, port: number, more = {}) => ({
   image: 'postgres:17',
   environment: { POSTGRES_PASSWORD: 'pw', ...more },
   ports: [`${port}:5432`],
+  deploy: ON_EVERY_NODE,
   volumes: [`${name}:/var/lib/postgresql/data`, `${name}2:/srv`],
 });
 

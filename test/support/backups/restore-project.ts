@@ -29,6 +29,9 @@ printf 'Content-Type: text/plain\\r\\n\\r\\n'
 [ -n "$QUERY_STRING" ] || md5sum *
 `;
 
+/** The tests reach a database through any node, wherever a restore has put it. */
+export const ON_EVERY_NODE = { endpoint_mode: 'vip' };
+
 interface Store {
   readonly service: object;
   /** Both throw unless the server has answered. */
@@ -43,6 +46,7 @@ const STORES = {
       image: 'postgres:17',
       environment: { POSTGRES_PASSWORD: PASSWORD },
       ports: ['5432:5432'],
+      deploy: ON_EVERY_NODE,
       volumes: ['pg:/var/lib/postgresql/data'],
     },
     write: (address, number) => psql(address, insert(number)),
@@ -53,6 +57,7 @@ const STORES = {
       image: 'mariadb:11',
       environment: { MARIADB_ROOT_PASSWORD: 'of-root', MARIADB_PASSWORD: PASSWORD },
       ports: ['3306:3306'],
+      deploy: ON_EVERY_NODE,
       volumes: ['maria:/var/lib/mysql'],
     },
     write: (address, number) => mariadb(address, insert(number)),
@@ -63,6 +68,7 @@ const STORES = {
       image: 'redis:8',
       command: ['--appendonly', 'yes', '--requirepass', PASSWORD],
       ports: ['6379:6379'],
+      deploy: ON_EVERY_NODE,
       volumes: ['redis:/data'],
     },
     write: (address, number) => redis(address, `sadd numbers ${number}`),

@@ -228,7 +228,8 @@ function extraHost(entry: string): string[] {
 export type NodePort = Pick<PortConfig, 'protocol' | 'targetPort' | 'publishedPort'> & { readonly address?: string };
 
 function nodePorts(task: Task, { privatePorts = [] }: ContainerSurroundings): readonly NodePort[] {
-  return [...hostPorts(task), ...privatePorts];
+  const address = containerOptions(task).hostPortAddress;
+  return [...hostPorts(task).map((port) => (address === undefined ? port : { ...port, address })), ...privatePorts];
 }
 
 /** A container port may be published more than once. */

@@ -2,7 +2,12 @@ import { containerOfSpec, unlessWrong, type Task } from '../../../api/index.js';
 import { isPartTarget } from '../../../features/data/model/sent-files.js';
 import { EXPOSE_LABEL, parseExposedPorts } from '../../../features/groups/model/labels.js';
 import { hooksOf, isHookVariable } from '../../../features/hooks/model/index.js';
-import { keepsAddress, listensOnHostname, privatePortsOf } from '../../../features/ports/model/index.js';
+import {
+  hostPortAddressOf,
+  keepsAddress,
+  listensOnHostname,
+  privatePortsOf,
+} from '../../../features/ports/model/index.js';
 import { closedPortText } from '../../../features/proxy/model/port-wait.js';
 import { stopDelayMs } from '../../../features/proxy/model/traefik.js';
 import { isPatient } from '../../../features/start-order/model/index.js';
@@ -17,6 +22,7 @@ export function containerOptions({ spec, serviceAnnotations }: Task) {
     mountsFile: (target: string) => container !== undefined && !isPartTarget(container, target),
     exposedPorts: () => (exposed === undefined ? [] : (unlessWrong(() => parseExposedPorts(exposed)) ?? [])),
     privatePorts: privatePortsOf(spec),
+    hostPortAddress: hostPortAddressOf(spec),
     listensOnHostname: listensOnHostname(spec),
     isReachableBeforeHealthy: keepsAddress(spec),
     waitsForFirstHealth: isPatient(spec),

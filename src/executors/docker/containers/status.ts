@@ -58,7 +58,7 @@ function boundPorts(ports: PortMap, requested: PortMap): PortConfig[] {
   for (const [key, bindings] of Object.entries(ports)) {
     const [target = '', protocolName = ''] = key.split('/');
     const protocol = PROTOCOLS.get(protocolName);
-    const isPrivate = requested[key]?.every(({ HostIp = '' }) => HostIp !== '') ?? false;
+    const isPrivate = requested[key]?.every(({ HostIp = '' }) => !['', '0.0.0.0'].includes(HostIp)) ?? false;
     for (const { HostIp = '', HostPort } of protocol === undefined ? [] : (bindings ?? [])) {
       const port = {
         name: isPrivate ? HostIp : '',

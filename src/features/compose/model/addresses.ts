@@ -42,12 +42,19 @@ export function addressLabels(
     });
   }
   const relayed = ports.filter(wantsRelay).map(({ published, protocol = 'tcp' }) => `${published}/${protocol}`);
+  // An engine opens the ports of its node for IPv6 too, unless the label says otherwise.
+  const ofDatabase = Map.groupBy(
+    ports.filter((port) => port.isOfDatabase === true),
+    ({ target }) => target,
+  );
+  const isIpv4Only = [...ofDatabase.values()].some((same) => same.every(({ host_ip }) => host_ip === '0.0.0.0'));
+  const relayedPorts = hasDefaults && relayed.length > 0 ? [...new Set(relayed)].join() : undefined;
   return {
     [ADDRESS_LABEL]:
       checkedAddresses(namedService, deployTarget, remarks).join(',') ||
       (ownsAddress(namedService, deployTarget) ? ANY_ADDRESS : undefined),
     [CLIENT_IP_LABEL]: hasDefaults && wantsClients ? 'prefer' : undefined,
-    [IPV6_LABEL]: hasDefaults && relayed.length > 0 ? [...new Set(relayed)].join() : undefined,
+    [IPV6_LABEL]: isIpv4Only ? 'false' : relayedPorts,
     [LISTEN_LABEL]: hasDefaults && ports.length > 0 ? 'hostname' : undefined,
   };
 }
@@ -85,7 +92,7 @@ function writtenAddressesOf({ name, service }: NamedService): readonly FixedAddr
   );
 }
 
-function hasOneTask({ service }: NamedService): boolean {
+export function hasOneTask({ service }: NamedService): boolean {
   return !isGlobal(service) && replicasOf(service) <= 1 && service.deploy?.labels?.[CRON_LABEL] === undefined;
 }
 

@@ -1,4 +1,4 @@
-import { PortConfig_Protocol } from '../../../api/index.js';
+import { PortConfig_Protocol, PortConfig_PublishMode, type PortConfig } from '../../../api/index.js';
 import type { Connection } from '../../connection.js';
 import { RELAYED_SUBNET } from '../../ports/model/index.js';
 import { hasComposeDefaults } from './defaults.js';
@@ -34,7 +34,7 @@ export function checkClosedPorts(namedService: NamedService, deployTarget: Deplo
   const isInternalOnly = networks.length > 0 && networks.every((key) => project.networks?.[key]?.internal === true);
   for (const [at, port] of ports.entries()) {
     const key = `services.${name}.ports.${at}`;
-    const isOpen = isPublished(port, namedService, deployTarget);
+    const isOpen = deployedPort(port, namedService, deployTarget) !== undefined;
     if (isInternalOnly) {
       const cause = 'the service has only internal networks, so Compose keeps this port closed';
       const remedy = 'remove it, or add a network that is not internal';
@@ -50,15 +50,16 @@ export function checkClosedPorts(namedService: NamedService, deployTarget: Deplo
 }
 
 function checkIpv6(
-  { mode }: Port,
+  { mode, isOfDatabase }: Port,
   { key, isOpen, hasIpv4, isRelayed }: Readonly<{ key: string } & Record<'isOpen' | 'hasIpv4' | 'isRelayed', boolean>>,
   remarks: Remarks,
 ): void {
   const remedy = "name an IPv6 address of the node, or use mode: host, which opens both on the task's node";
-  if (mode === 'host') {
+  const isWrittenForHost = mode === 'host' && isOfDatabase !== true;
+  if (!hasIpv4 && !isOpen && !isWrittenForHost) {
+    remarks.refuse(key, `the swarm would open it for IPv4 too: list it for both, or ${remedy}`);
+  } else if (mode === 'host') {
     if (!hasIpv4) remarks.note('ipv6-port', key, 'with mode: host the port is open for IPv4 too');
-  } else if (!hasIpv4 && !isOpen) {
-    remarks.refuse(key, `the routing mesh would open it for IPv4 too: list it for both, or ${remedy}`);
   } else if (isRelayed) {
     const text = `the nodes relay IPv6 clients, so the server sees them at addresses in ${RELAYED_SUBNET}`;
     remarks.note('ipv6-port', key, hasIpv4 ? text : `${text}; the port is open for IPv4 too`);
@@ -69,9 +70,14 @@ function isSame(a: Port, b: Port): boolean {
   return a.target === b.target && a.published === b.published && a.protocol === b.protocol;
 }
 
-function isPublished(port: Port, namedService: NamedService, deployTarget: DeployTarget): boolean {
+/** Whether the deployed service has this port in the routing mesh. */
+export function isInMesh(port: Port, namedService: NamedService, deployTarget: DeployTarget): boolean {
+  return deployedPort(port, namedService, deployTarget)?.publishMode === PortConfig_PublishMode.INGRESS;
+}
+
+function deployedPort(port: Port, namedService: NamedService, deployTarget: DeployTarget): PortConfig | undefined {
   const { target, published = 0, protocol = 'tcp' } = port;
-  return (hasAddress(port) ? [] : (deployedAs(namedService, deployTarget)?.spec?.endpoint?.ports ?? [])).some(
+  return (hasAddress(port) ? [] : (deployedAs(namedService, deployTarget)?.spec?.endpoint?.ports ?? [])).find(
     (one) =>
       one.targetPort === target &&
       one.publishedPort === Number(published) &&

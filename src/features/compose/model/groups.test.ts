@@ -12,6 +12,7 @@ import { abilityLabels } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
 import { Remarks } from './remarks.js';
+import type { StackFile } from './stack-file.js';
 import { translate } from './translate.js';
 
 const mounts = (...sources: readonly string[]) => ({
@@ -31,7 +32,12 @@ const SIDECAR = { network_mode: 'service:a' };
 const deployed = (name: string, task = {}): Service => create(ServiceSchema, { spec: { annotations: { name }, task } });
 
 /** @param records the node of each volume that has one. */
-function translated(services: Named<object>, records: Named<string> = {}, existing: readonly Service[] = []) {
+function translated(
+  services: Named<object>,
+  records: Named<string> = {},
+  existing: readonly Service[] = [],
+  wantsNewDefaults = false,
+) {
   const engineOf = (id: string) => ({
     labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', ...(id === 'w1' ? ['privileged'] : [])]),
   });
@@ -41,6 +47,7 @@ function translated(services: Named<object>, records: Named<string> = {}, existi
     architecture: 'x86_64',
     hostnames: new Map(['m1', 'w1'].map((id) => [id, id])),
     services: existing,
+    wantsNewDefaults,
     nodes: ['m1', 'w1'].map((id) =>
       create(NodeSchema, { id, spec: {}, role: NodeRole.MANAGER, description: { hostname: id, engine: engineOf(id) } }),
     ),
@@ -151,6 +158,51 @@ describe('a backend', () => {
       translated({ b: { ...ROUTED, networks: { web: null } } }, {}, existing).file.services['b']?.deploy['placement'];
     expect(placement([deployed('edge_proxy', task)])).toEqual({ constraints: ['node.id==w1'] });
     expect(placement([])).toEqual({ constraints: ['node.id==m1'] });
+  });
+});
+
+describe("a database's port", () => {
+  const PORT = { target: 5432, published: '15432', mode: 'ingress' };
+  const db = { image: 'postgres:17', ports: [PORT], ...mounts('x') };
+  const having = (publishMode: PortConfig_PublishMode): Service[] => {
+    const endpoint = { ports: [{ targetPort: 5432, publishedPort: 15_432, publishMode }] };
+    return [create(ServiceSchema, { spec: { annotations: { name: 'shop_db' }, endpoint } })];
+  };
+  const modesIn = ({ services }: StackFile) => services['db']?.ports?.map(({ mode }) => mode).join();
+
+  it.each<[string, object, string]>([
+    ['a known image', db, 'host'],
+    ['a server without files', { image: 'redis:8', ports: [{ ...PORT, target: 7000 }] }, 'host'],
+    ["a server's command", { image: 'mine', command: ['mongod'], ports: [PORT] }, 'host'],
+    ['an unknown image with files', { ...db, image: 'mine' }, 'host'],
+    ['a proxy', { image: 'haproxy', ports: [PORT] }, 'ingress'],
+    ["a site beside a database's files", { ...db, image: 'mine', ports: [{ ...PORT, target: 80 }] }, 'ingress'],
+    ['replicas', { ...db, scale: 2 }, 'ingress'],
+    ['a load balancer', { ...db, deploy: { endpoint_mode: 'vip' } }, 'ingress'],
+  ])('of %s has its mode, and ties the service to no node', (_what, service, mode) => {
+    const { file } = translated({ db: service });
+    expect([modesIn(file), file.services['db']?.deploy.placement?.constraints]).toEqual([mode, []]);
+  });
+
+  it('stays as it is deployed, until the user asks', () => {
+    const open = translated({ db }, {}, having(PortConfig_PublishMode.INGRESS));
+    expect([modesIn(open.file), open.remarks.notes.join()]).toEqual(['ingress', expect.stringContaining('is OPEN')]);
+    const closed = translated({ db }, {}, having(PortConfig_PublishMode.HOST));
+    expect([modesIn(closed.file), closed.remarks.notes]).toEqual(['host', []]);
+    expect(modesIn(translated({ db }, {}, having(PortConfig_PublishMode.INGRESS), true).file)).toBe('host');
+  });
+
+  it('opens for no more families of addresses than under Compose', () => {
+    const on = (...addresses: string[]) =>
+      translated({ db: { ...db, ports: addresses.map((host_ip) => ({ ...PORT, host_ip })) } });
+    expect(on('0.0.0.0').file.services['db']?.labels['com.swarmkit.ipv6']).toBe('false');
+    expect(on('0.0.0.0', '::').file.services['db']?.labels['com.swarmkit.ipv6']).toBeUndefined();
+    expect(on('::').remarks.obstacles).toEqual([expect.stringContaining('would open it for IPv4 too')]);
+  });
+
+  it('is on the node of the services that connect to their own machine', () => {
+    const gateway = { extra_hosts: ['host.docker.internal=host-gateway'] };
+    expect(translated({ a: HOST, b: gateway, c: {}, db }).groups).toBe('a a - a');
   });
 });
 

@@ -14,7 +14,7 @@ import { meetsNeeds, rightsNeeds } from '../../../specs/needs.js';
 import { moveCommand, replaceableOn } from '../../data/model/move-command.js';
 import { hasComposeDefaults } from './defaults.js';
 import { pinToDownNode, reportDownNodePin } from './down-node.js';
-import { hostDependencyConstraints, hostPortConstraints } from './host-dependencies.js';
+import { hostAddressIn, hostDependencyConstraints, hostPortConstraints } from './host-dependencies.js';
 import { networkModeSettings, ownerOf } from './network-mode.js';
 import { isConstrained, isSpread, pinningVolumesOf, staysWithData, type DeployTarget } from './placement.js';
 import { mapValues, namedServicesOf, type NamedService, type Project } from './project.js';
@@ -70,6 +70,7 @@ export function withGroups(file: StackFile, project: Project, deployTarget: Depl
     ...sidecarAffinities(namedServices),
     ...socketAffinities(namedServices, deployTarget, { proxies, remarks }),
     ...loopbackAffinities(namedServices, deployTarget),
+    ...databaseAffinities(namedServices, deployTarget),
   ];
   const names = new Map<string, string | undefined>();
   for (const group of mergeIntoGroups(namedServices, affinities, (namedService) =>
@@ -163,6 +164,18 @@ function loopbackAffinities(namedServices: readonly NamedService[], deployTarget
       isPreferred: true,
     };
   });
+}
+
+/**
+ * Returns an affinity for the databases with published ports and each service that may reach them through its own
+ * machine, as by `network_mode: host` or `host-gateway`. Such a port is open only on the database's node.
+ */
+function databaseAffinities(namedServices: readonly NamedService[], deployTarget: DeployTarget): readonly Affinity[] {
+  const single = namedServices.filter((one) => !isSpread(one) && hasComposeDefaults(one, deployTarget));
+  const databases = single.filter(({ service }) => service.ports?.some(({ isOfDatabase }) => isOfDatabase));
+  return single
+    .filter(({ service }) => service.network_mode === 'host' || hostAddressIn(service) !== undefined)
+    .map((client) => ({ namedServices: [client, ...databases], cause: "a database's port", isPreferred: true }));
 }
 
 /**

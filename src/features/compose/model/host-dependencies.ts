@@ -101,7 +101,8 @@ function hostDependencyOf(namedService: NamedService, deployTarget: DeployTarget
   return machinePartOf(service) ?? (needsNodesImage ? 'an image that no registry has' : undefined);
 }
 
-function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectService): string | undefined {
+/** The address by which the service reaches its own machine, if it names one. */
+export function hostAddressIn({ extra_hosts, dns, environment, command }: ProjectService): string | undefined {
   return HOST_ADDRESS.exec(JSON.stringify([extra_hosts, dns, environment, command]))?.[0];
 }
 
@@ -142,7 +143,8 @@ export function hostPortConstraints(
 ): readonly string[] {
   const isPlaced =
     isSpread(namedService) || isConstrained(namedService) || pinnedNodeOf(namedService, deployTarget) !== undefined;
-  if (hostPortsOf(namedService).length === 0 || isPlaced) return [];
+  // The ports of a database follow its data.
+  if (hostPortsOf(namedService).every(({ isOfDatabase }) => isOfDatabase) || isPlaced) return [];
   const key = `services.${namedService.name}`;
   const nodeId = needsSeveralNodes(namedService) ? undefined : nodeForPorts(namedService, group, deployTarget);
   if (nodeId !== undefined) {

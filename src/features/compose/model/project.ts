@@ -149,6 +149,8 @@ export interface Port {
   readonly target: number;
   readonly published?: Amount;
   readonly protocol?: string;
+  /** Not a key of Compose. The port has got `mode: host` as that of a database, which ties it to no certain node. */
+  readonly isOfDatabase?: boolean;
 }
 
 /** An entry of a service's `volumes`, in the long syntax. */

@@ -6,6 +6,7 @@ import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { FIRST_START_LABEL, PATIENT } from '../../start-order/model/index.js';
 import { addressLabels } from './addresses.js';
 import { checkClosedPorts } from './closed-ports.js';
+import { withDatabasePorts } from './database-ports.js';
 import { hasComposeDefaults } from './defaults.js';
 import { deploySection } from './deploy-section.js';
 import { noteDifferences } from './differences.js';
@@ -43,8 +44,9 @@ const VERSIONS_KEPT = '3';
  * Turns a Compose project into a stack file. Each secret and config that is not external must have a `file` by now, as
  * `ComposeCli.read` ensures.
  */
-export function translate(project: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
-  checkKeys(project, remarks);
+export function translate(written: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
+  checkKeys(written, remarks);
+  const project = withDatabasePorts(written, deployTarget, remarks);
   const file = {
     services: mapValues(project.services, (service, name) =>
       translateService({ name, service, project }, deployTarget, remarks),

@@ -18,6 +18,8 @@ export interface Database {
    * this database's server.
    */
   readonly commonPath?: string;
+  /** The port on which its server usually listens. */
+  readonly port: number;
   /** The programs that open the files as a server. */
   readonly programs: readonly string[];
   /** Matches the last part of the name of an image that starts such a program, without the tag. */
@@ -34,6 +36,7 @@ export const DATABASES: readonly Database[] = [
     name: 'PostgreSQL',
     marks: [['PG_VERSION', 'global', 'base']],
     paths: /^\/(var\/lib\/(postgresql|pgsql)(\/(data|pgdata|\d+)(\/.*)?)?|bitnami\/postgresql|home\/postgres\/pgdata)$/,
+    port: 5432,
     programs: ['postgres', 'postmaster', 'patroni'],
     images: /^(postgres|postgresql|postgis|pgvector|pgvecto-rs|pgautoupgrade|timescaledb|timescaledb-ha)$/,
     directorySettings: ['PGDATA', '-D'],
@@ -46,6 +49,7 @@ export const DATABASES: readonly Database[] = [
       ['aria_log_control', 'mysql'],
     ],
     paths: /^\/(var\/lib\/mysql|bitnami\/(mysql|mariadb))$/,
+    port: 3306,
     programs: ['mysqld', 'mysqld_safe', 'mariadbd', 'mariadbd-safe'],
     images: /^(mysql|mysql-server|mariadb|percona|percona-server)$/,
     directorySettings: ['--datadir'],
@@ -55,6 +59,7 @@ export const DATABASES: readonly Database[] = [
     name: 'MongoDB',
     marks: [['WiredTiger', 'mongod.lock']],
     paths: /^\/(data\/db|var\/lib\/mongo(db)?|bitnami\/mongodb)$/,
+    port: 27_017,
     programs: ['mongod'],
     images: /^(mongo|mongodb|mongodb-community-server|percona-server-mongodb)$/,
     directorySettings: ['--dbpath'],
@@ -66,6 +71,7 @@ export const DATABASES: readonly Database[] = [
     onlyFiles: /\.(rdb|aof|acl|conf|log|pid)$|^(appendonlydir|lost\+found|\..*)$/,
     paths: /^\/(var\/lib\/(redis|valkey)|bitnami\/(redis|valkey)(\/data)?)$/,
     commonPath: '/data',
+    port: 6379,
     programs: ['redis-server', 'valkey-server'],
     images: /^(redis|valkey|redis-stack|redis-stack-server)$/,
     directorySettings: ['--dir'],
@@ -74,6 +80,7 @@ export const DATABASES: readonly Database[] = [
     name: 'etcd',
     marks: [['wal', 'snap']],
     paths: /^\/(var\/lib\/etcd|etcd-data|bitnami\/etcd)$/,
+    port: 2379,
     programs: ['etcd'],
     images: /^etcd$/,
     directorySettings: ['ETCD_DATA_DIR', '--data-dir'],

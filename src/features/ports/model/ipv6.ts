@@ -27,6 +27,11 @@ export function ipv6RelayOf(spec: TaskSpec | undefined, port: PortConfig): Ipv6R
   return value === 'true' || entriesOf(value).includes(entryOf(port)) ? 'plain' : undefined;
 }
 
+/** The address for the task's ports in host mode. Undefined for all addresses, of IPv4 and IPv6. */
+export function hostPortAddressOf(spec: TaskSpec | undefined): string | undefined {
+  return containerLabelsOf(spec)[IPV6_LABEL] === 'false' ? '0.0.0.0' : undefined;
+}
+
 export function checkIpv6(value: string, spec: ServiceSpec): void {
   if (value === 'false') return;
   if (!needsIngress(spec)) {
