@@ -285,6 +285,11 @@ export const LABELS = {
     '`swarmctl stack deploy`',
     'the volumes that stand for [folders of a project](folders.md), and that the node fills',
   ],
+  'private-files': [
+    'container',
+    '`swarmctl stack deploy`',
+    "the [private files](compose.md#private-files) that the node gives to the container's user",
+  ],
   tracked: ['config', '`swarmctl stack deploy`', 'whether git tracked the file of the project that it holds'],
   'data.copy': [
     'local volume',

@@ -1,5 +1,6 @@
 // Labels that are also read by code below the feature that declares them.
 import { containerLabelsOf, NodeSpec_Availability, type Node, type Task, type TaskSpec } from '../api/index.js';
+import { readJson } from '../base/index.js';
 
 export const CRON_LABEL = 'com.swarmkit.cron';
 export const CRON_OF_LABEL = 'com.swarmkit.cron.of';
@@ -19,6 +20,18 @@ export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
 
 /** A container label: the volumes that hold folders of a project, and that its node prepares. */
 export const FOLDERS_LABEL = 'com.swarmkit.folders';
+
+/**
+ * A container label: a JSON list with the targets of secrets and configs that belong to the container's user, unless
+ * that is root. Only the node knows that user, because the image may name it.
+ */
+export const PRIVATE_FILES_LABEL = 'com.swarmkit.private-files';
+
+/** The targets that a container's labels list. A wrong value lists none, so its files keep the owners of the spec. */
+export function listedPrivateFiles(labels: Readonly<Record<string, string>> = {}): readonly unknown[] {
+  const targets = readJson(labels[PRIVATE_FILES_LABEL] ?? '[]');
+  return Array.isArray(targets) ? targets : [];
+}
 
 /** Marks a service that has got the defaults with which it behaves as under Compose. */
 export const DEFAULTS_LABEL = 'com.swarmkit.compose-defaults';

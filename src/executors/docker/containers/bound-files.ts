@@ -4,14 +4,16 @@ import { dirname, join, posix } from 'node:path';
 
 import type { Dependencies } from '../../../agent/exec/index.js';
 import { containerSpec } from '../../../agent/exec/index.js';
-import type { Task } from '../../../api/index.js';
+import { taskName, type Task } from '../../../api/index.js';
 import { Code, OneAtATime, refusal, SwarmError } from '../../../base/index.js';
 import { dependencyFiles, writeDependencyFiles } from '../../dependency-files.js';
 import { checkKept } from '../../kept-in-memory.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { makeDirectories } from '../../../platform/storage/make-directory.js';
-import type { BoundFile } from './container-config.js';
+import { listedPrivateFiles } from '../../../specs/labels.js';
+import { imageName, type BoundFile } from './container-config.js';
 import { containerOptions } from './container-options.js';
+import { userOfContainer } from './container-user.js';
 import type { Engine } from '../engine/engine.js';
 import { hasSecurityOption, rootOfContainers } from '../engine/engine-traits.js';
 
@@ -44,7 +46,14 @@ export async function writeBoundFiles(
   // The engine is asked each time, because it may just have restarted with other settings.
   const info = await engine.info(signal);
   const root = rootOfContainers(info);
-  const owned = files.map((file) => ({ ...file, uid: root.uid + file.uid, gid: root.gid + file.gid }));
+  const { image, user, labels } = containerSpec(task);
+  const given = listedPrivateFiles(labels);
+  const query = { image: imageName(image), user, name: `${taskName(task)}.user` };
+  const userId = given.length === 0 ? 0 : ((await userOfContainer(engine, query, signal))?.uid ?? 0);
+  const owned = files.map((file) => {
+    const uid = userId !== 0 && given.includes(file.target) ? userId : file.uid;
+    return { ...file, uid: root.uid + uid, gid: root.gid + file.gid };
+  });
   await makeDirectories(engine.runtimeDir, 0o700);
   const dir = join(engine.runtimeDir, task.id);
   await writeDependencyFiles(dir, owned, undefined);

@@ -16,7 +16,7 @@ import {
   type SecretReference,
   type TaskSpec,
 } from '../../../api/index.js';
-import { FOLDERS_LABEL, NETWORK_MODE_LABEL } from '../../../specs/labels.js';
+import { FOLDERS_LABEL, NETWORK_MODE_LABEL, PRIVATE_FILES_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { startsPatroni } from '../../data/model/fellow-volumes.js';
 import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
@@ -100,10 +100,14 @@ export function scratchServer(
   // user.
   const labels = { [NETWORK_MODE_LABEL]: 'none', [FOLDERS_LABEL]: [...mountedFolders, ...emptyVolumes].join() };
   const hasFolders = labels[FOLDERS_LABEL] !== '' && (needsOwner || folders.length > 0 || server.directory !== '');
+  const privateFiles = container.labels[PRIVATE_FILES_LABEL];
   const value: ContainerSpec = {
     ...container,
     env: loader !== 'filled' && loader?.kind === 'mysql' ? withKnownRoot(container.env) : container.env,
-    labels: hasFolders ? labels : { [NETWORK_MODE_LABEL]: 'none' },
+    labels: {
+      ...(hasFolders ? labels : { [NETWORK_MODE_LABEL]: 'none' }),
+      ...(privateFiles !== undefined && { [PRIVATE_FILES_LABEL]: privateFiles }),
+    },
     ...commandWithoutPeers(server, container, loader !== 'filled'),
     mounts: [...mounts, create(MountSchema, { type: Mount_Type.TMPFS, target: INIT_DIRECTORY })],
     secrets: scratchSecrets(container, server, mountedFolders).filter((reference) => !isInitScript(reference)),

@@ -582,7 +582,8 @@ export class ComposeCli {
       if (file !== undefined) {
         const isFile = this.deps.docker.exists(file) && !this.deps.docker.exists(`${file}/.`);
         if (!isFile) remarks.refuse(`${kind}.${key}.file`, `${file} is not a file: create it, or correct the path`);
-        const { mode, size = 0 } = this.deps.docker.filesAt(file, 1)?.[0] ?? {};
+        const found = this.deps.docker.filesAt(file, 1)?.[0];
+        const { size = 0 } = found ?? {};
         if (isFile && size >= PAYLOAD_BYTES_LIMITS[kind]) {
           const limit = `${kind} must have less than ${PAYLOAD_BYTES_LIMITS[kind]}`;
           remarks.refuse(
@@ -590,7 +591,7 @@ export class ComposeCli {
             `${file} has ${size} bytes, and ${limit}: correct the path, or mount it under volumes`,
           );
         }
-        return { ...payload, fileMode: mode };
+        return { ...payload, found };
       }
       const text = environment === undefined ? content : (values[environment] ?? raw?.[key]?.['x-#value'] ?? '');
       const remedy = environment === undefined ? 'give it content' : `set ${environment} in .env`;

@@ -171,24 +171,48 @@ it.each<[string, Spec | undefined, number]>([
   },
 );
 
-it.each<[number, number | undefined, number | undefined, string[]]>([
-  [0o644, undefined, undefined, []],
-  [0o600, undefined, undefined, ['secrets.0']],
-  [0o600, 0o444, undefined, []],
-  [0o755, undefined, 0o555, []],
-  [0o755, 0o555, 0o555, []],
-  [0o755, 0o444, undefined, ['secrets.0']],
-])('gives a file of mode %d that was deployed with %s the mode %s', (fileMode, earlier, mode, noted) => {
-  const secrets = [{ target: { case: 'file', value: { name: 'key', mode: earlier } } }];
-  const project = { ...projectOf({ db: { secrets: [{ source: 'key' }] } }), secrets: { key: { name: 'k', fileMode } } };
-  const remarks = new Remarks();
-  const { services } = translate(
-    project,
-    siteWith(earlier === undefined ? undefined : container({ secrets })),
-    remarks,
-  );
-  expect(services['db']?.['secrets']).toEqual([{ source: 'key', mode }]);
-  expect(remarks.notes.map((note) => /^services\.db\.([^:]*)/.exec(note)?.[1])).toEqual(noted);
+describe('the file of a secret', () => {
+  const LABEL = 'com.swarmkit.private-files';
+  const REMOTE = { isRemote: true };
+  const deployedAs = (mode: number, uid = '0', labels = {}) =>
+    container({ labels, secrets: [{ target: { case: 'file', value: { name: 'key', mode, uid, gid: uid } } }] });
+  const GIVEN = deployedAs(0o400, '501', { [LABEL]: '["key"]' });
+
+  interface Deployment extends Partial<DeployTarget> {
+    readonly earlier?: Spec;
+    readonly use?: object;
+    readonly keys?: object;
+  }
+
+  it.each<[string, number, Deployment, string]>([
+    ['that all may read', 0o664, {}, '444 :'],
+    ['that is executable', 0o755, {}, '555 :'],
+    ['that is deployed as executable', 0o755, { earlier: deployedAs(0o555) }, '555 :'],
+    ['that is deployed as not executable', 0o755, { earlier: deployedAs(0o444) }, '444 : noted'],
+    ['that is private', 0o600, {}, '400 1001:20'],
+    ['that its group may read', 0o640, {}, '440 1001:20'],
+    ['that is a private script', 0o700, {}, '500 1001:20'],
+    ['that has got another owner', 0o600, { earlier: deployedAs(0o400) }, '400 1001:20'],
+    ['that is no longer private', 0o644, { earlier: GIVEN }, '444 :'],
+    ['with a mode of its own', 0o600, { ...REMOTE, use: { mode: '0444' } }, '444 :'],
+    ['with an owner of its own', 0o600, { ...REMOTE, use: { uid: '999' } }, '400 999:20'],
+    ['from a laptop', 0o600, REMOTE, '400 1001:20 given'],
+    ['from a laptop, for a root without rights', 0o600, { ...REMOTE, keys: { cap_drop: ['all'] } }, '400 0:20 given'],
+    ['from CI after a laptop', 0o600, { ...REMOTE, earlier: GIVEN }, '400 501:501 given'],
+    ['from a manager after a laptop', 0o600, { earlier: GIVEN }, '400 501:501 given'],
+    ['from CI after a manager', 0o600, { ...REMOTE, earlier: deployedAs(0o400, '999') }, '400 999:999'],
+    ['that is deployed for all', 0o600, { earlier: deployedAs(0o444) }, '444 : noted'],
+    ['that is deployed as a script for all', 0o700, { earlier: deployedAs(0o555) }, '555 : noted'],
+    ['with the new defaults', 0o600, { earlier: deployedAs(0o444), wantsNewDefaults: true }, '400 1001:20'],
+  ])('%s has its mode and owner', (_what, fileMode, { earlier, use, keys, ...target }, wanted) => {
+    const secrets = { key: { name: 'k', found: { mode: fileMode, uid: 1001, gid: 20 } } };
+    const project = { ...projectOf({ db: { ...keys, secrets: [{ source: 'key', ...use }] } }), secrets };
+    const remarks = new Remarks();
+    const { db } = translate(project, { ...siteWith(earlier), ...target }, remarks).services;
+    const { mode = 0o444, uid = '', gid = '' } = db?.secrets?.[0] ?? {};
+    const marks = [db?.labels[LABEL] === '["key"]' && 'given', remarks.notes.length > 0 && 'noted'];
+    expect([mode.toString(8), `${uid}:${gid}`, ...marks].filter(Boolean).join(' ')).toBe(wanted);
+  });
 });
 
 it.each([

@@ -1,48 +1,91 @@
+import { listedPrivateFiles, PRIVATE_FILES_LABEL } from '../../../specs/labels.js';
 import type { Connection } from '../../connection.js';
 import { deployedContainer, type DeployTarget } from './placement.js';
-import type { Named, NamedService, Payload, Project } from './project.js';
+import type { Named, NamedService, Payload, PayloadUse, Project, ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /** The default mode of a secret or config in a swarm. */
 const READABLE = 0o444;
 const EXECUTABLE = 0o555;
 
+/** What the owner and the group of a private file keep. Nobody can write to a secret or config. */
+const PRIVATE_BITS = 0o550;
+
+/** A mount of a secret or config. */
+interface PayloadMount {
+  readonly use: Omit<PayloadUse, 'mode'> & { readonly mode?: number };
+  /** Whether the node gives the file to the container's user. */
+  readonly isGivenToUser?: boolean;
+}
+
+/** A service's `secrets` and `configs` for the stack file, with their owners and modes, and the labels that they need. */
+export function payloadMountsOf(namedService: NamedService, deployTarget: DeployTarget, remarks: Remarks) {
+  const mountsOf = (kind: 'secrets' | 'configs'): readonly PayloadMount[] =>
+    (namedService.service[kind] ?? []).map((written, at) =>
+      mountOf(namedService, { kind, written, at }, deployTarget, remarks),
+    );
+  const secrets = mountsOf('secrets');
+  const configs = mountsOf('configs');
+  const given = [...secrets, ...configs].flatMap(({ use, isGivenToUser }) => (isGivenToUser ? targetOf(use) : []));
+  return {
+    secrets: secrets.map(({ use }) => use),
+    configs: configs.map(({ use }) => use),
+    labels: { [PRIVATE_FILES_LABEL]: given.length > 0 ? JSON.stringify(given.sort()) : undefined },
+  };
+}
+
 /**
- * Returns a service's `secrets` or `configs` for the stack file, with their modes. An executable file stays executable,
- * as under Compose. The exception is a file that is already deployed as not executable: the service has not needed that
- * permission, and adding it would replace the tasks.
+ * Compose mounts the file itself, so a private file stays private, and an executable one executable. A file that is
+ * deployed as readable for all keeps that mode: the service may need it, and another mode would replace the tasks.
  */
-export function payloadMountsOf(
+function mountOf(
   namedService: NamedService,
-  kind: 'secrets' | 'configs',
+  { kind, written, at }: { readonly kind: 'secrets' | 'configs'; readonly written: PayloadUse; readonly at: number },
   deployTarget: DeployTarget,
   remarks: Remarks,
-): readonly object[] {
-  const deployed = deployedContainer(namedService, deployTarget)?.[kind] ?? [];
-  return (namedService.service[kind] ?? []).map((use, at) => {
-    const { source, target = source, mode } = use;
-    if (mode !== undefined) return { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode };
-    const key = `services.${namedService.name}.${kind}.${at}`;
-    const { fileMode = READABLE } = namedService.project[kind]?.[source] ?? {};
-    const earlier = deployed.flatMap(({ target: { case: type, value } }) =>
-      type === 'file' && value.name === target ? value : [],
-    )[0];
-    if ((fileMode & 0o004) === 0 && earlier === undefined) {
-      remarks.note(
-        'private-file',
-        key,
-        'its file is private, but all users in the container can read it: to prevent that, set mode and uid',
-      );
-    }
-    if ((fileMode & 0o100) === 0) return use;
-    if (earlier?.mode !== READABLE) return { ...use, mode: EXECUTABLE };
-    remarks.note(
-      'kept-difference',
-      key,
-      'unlike its file, it is not executable: set mode: 0555, or to leave it so, mode: 0444',
-    );
-    return use;
-  });
+): PayloadMount {
+  const { name, service, project } = namedService;
+  const { mode, ...use } = written;
+  if (mode !== undefined) return { use: { ...use, mode: typeof mode === 'string' ? Number.parseInt(mode, 8) : mode } };
+  const file = project[kind]?.[use.source]?.found;
+  if (file === undefined) return { use };
+  const deployed = deployedContainer(namedService, deployTarget);
+  const earlier = deployed?.[kind].flatMap(({ target: { case: type, value } }) =>
+    type === 'file' && value.name === targetOf(use) ? value : [],
+  )[0];
+  const shared = (file.mode & 0o100) === 0 ? READABLE : EXECUTABLE;
+  const wanted = isPrivate(file.mode) ? file.mode & PRIVATE_BITS : shared;
+  const isKept = earlier?.mode === READABLE || (earlier?.mode === EXECUTABLE && shared === EXECUTABLE);
+  if (isKept && earlier.mode !== wanted && deployTarget.wantsNewDefaults !== true) {
+    const text = `unlike its file, it is ${isPrivate(wanted) ? 'readable for all in the container' : 'not executable'}`;
+    const remedy = 'to end that, set its mode, or deploy once with --new-defaults';
+    remarks.note('kept-difference', `services.${name}.${kind}.${at}`, text, { remedy });
+    return { use: { ...use, mode: earlier.mode } };
+  }
+  if (!isPrivate(wanted)) return { use: wanted === READABLE ? use : { ...use, mode: wanted } };
+  const asFile = { uid: String(file.uid), gid: String(file.gid), ...use, mode: wanted };
+  if (use.uid !== undefined) return { use: asFile };
+  // The ids of a laptop or of CI mean nothing on a node, and differ between checkouts. So the deployed owner stays.
+  const wasGiven = listedPrivateFiles(deployed?.labels).includes(targetOf(use));
+  if (earlier !== undefined && isPrivate(earlier.mode) && (wasGiven || deployTarget.isRemote === true))
+    return { use: { ...asFile, uid: earlier.uid, gid: use.gid ?? earlier.gid }, isGivenToUser: wasGiven };
+  if (deployTarget.isRemote !== true) return { use: asFile };
+  // A container that starts as root may change to the file's owner, as with PUID. So the file's owner is the next best.
+  return { use: rootReadsAll(service) ? asFile : { ...asFile, uid: '0' }, isGivenToUser: true };
+}
+
+function isPrivate(mode: number): boolean {
+  return (mode & 0o004) === 0;
+}
+
+function targetOf({ source, target }: PayloadUse): string {
+  return target || source;
+}
+
+/** Whether root in the container may read the private files of other users. */
+function rootReadsAll({ cap_add = [], cap_drop = [] }: ProjectService): boolean {
+  const hasIt = (names: readonly string[]): boolean => names.some((name) => /^(ALL|(CAP_)?DAC_OVERRIDE)$/i.test(name));
+  return hasIt(cap_add) || !hasIt(cap_drop);
 }
 
 /**

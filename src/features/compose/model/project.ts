@@ -65,6 +65,8 @@ export interface ProjectService {
   readonly configs?: readonly PayloadUse[];
   readonly devices?: readonly (string | Named<string>)[];
   readonly gpus?: readonly DeviceRequest[];
+  readonly cap_add?: readonly string[];
+  readonly cap_drop?: readonly string[];
   readonly privileged?: boolean;
   readonly pid?: string | null;
   readonly post_start?: readonly { readonly command?: readonly string[] | null }[];
@@ -199,8 +201,8 @@ export interface Payload extends Declared {
   readonly file?: string;
   readonly environment?: string;
   readonly content?: string;
-  /** Not a key of Compose. It holds the permissions of `file` on this machine. */
-  readonly fileMode?: number | undefined;
+  /** Not a key of Compose. It holds the owner and the permissions of `file` on this machine. */
+  readonly found?: Readonly<Record<'mode' | 'uid' | 'gid', number>> | undefined;
 }
 
 /** A service with its name and its project. */

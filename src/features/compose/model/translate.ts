@@ -65,6 +65,7 @@ function translateService(namedService: NamedService, deployTarget: DeployTarget
   noteDifferences(namedService, deployTarget, remarks);
   const { open, onAddress } = translatePorts(namedService, remarks);
   const hooks = postStartSettings(namedService, remarks);
+  const payloads = payloadMountsOf(namedService, deployTarget, remarks);
   return {
     image: service.image,
     ...picked(service, UNCHANGED_KEYS),
@@ -83,14 +84,15 @@ function translateService(namedService: NamedService, deployTarget: DeployTarget
       [PUBLISH_LABEL]: onAddress.join(',') || undefined,
       [FIRST_START_LABEL]: hasComposeDefaults(namedService, deployTarget) ? PATIENT : undefined,
       ...hooks.labels,
+      ...payloads.labels,
       ...service.labels,
     },
     ports: open,
     networks: attachmentsOf(namedService),
     extra_hosts: extraHostsOf(service),
     volumes: translateMounts(namedService, (mount) => createsSource(namedService, mount, deployTarget), remarks),
-    secrets: payloadMountsOf(namedService, 'secrets', deployTarget, remarks),
-    configs: payloadMountsOf(namedService, 'configs', deployTarget, remarks),
+    secrets: payloads.secrets,
+    configs: payloads.configs,
     // Compose does not print a limit that is 0, so a missing `soft` or `hard` means 0.
     ulimits: mapValues(service.ulimits, (limit) =>
       typeof limit === 'number' ? limit : { soft: 0, hard: 0, ...limit },
