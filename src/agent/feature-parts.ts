@@ -17,6 +17,7 @@ import { SharedPauses } from '../features/backups/agent/shared-pauses.js';
 import { owningTaskId } from '../features/backups/agent/scratch-server.js';
 import { usesSwarmKeys } from '../features/backups/model/index.js';
 import { FileReports } from '../features/data/agent/file-reports.js';
+import { OwnFilesKeeper } from '../features/data/agent/own-files-keeper.js';
 import { watchPlainServers } from '../features/data/agent/plain-server-watch.js';
 import { volumeAccess } from '../features/data/agent/volume-access.js';
 import { VolumeGate } from '../features/data/agent/volume-gate.js';
@@ -68,11 +69,12 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
   const tasks = () => [...worker.tasks()].map(({ task }) => task);
   const files = executor.containerFiles;
   const reports = files && new FileReports({ files, tasks, clock, log: logOf('data') });
+  const ownFiles = files && new OwnFilesKeeper({ files, clock, log: logOf('data') });
   const workerTasks = () => [...worker.tasks()];
   const store = deps.logStore;
   const logs =
     store && new LogKeeper({ store, tasks: workerTasks, isRestricted: usesSwarmKeys, clock, log: logOf('logs') });
-  const worker: Worker = workerWith(taskSteps({ ...deps, reports, logs }, images, gate, workerTasks));
+  const worker: Worker = workerWith(taskSteps({ ...deps, reports, ownFiles, logs }, images, gate, workerTasks));
   const routes = new RouteKeeper({ worker, clock, log: logOf('proxy') });
   const storage = executor.storage;
   const file = deps.imageFile;
@@ -138,6 +140,7 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
         const watched = { containers, volumes, tasks, clock, log: logOf('data') };
         parts.push(supervised(supervisor, 'data', (signal) => watchPlainServers(channel, watched, signal)));
       }
+      if (ownFiles) parts.push(supervised(supervisor, 'data', (signal) => ownFiles.run(signal)));
       if (reports) parts.push(loop('data', reports));
       parts.push((signal) => answerRequests(channel, takers, signal, supervisor));
       return parts.map((run) => (_sessionId, signal) => run(signal));
@@ -146,7 +149,11 @@ export function createFeatures(options: FeatureOptions, deps: FeatureDeps, worke
 }
 
 function taskSteps(
-  deps: FeatureDeps & { readonly reports: FileReports | undefined; readonly logs: LogKeeper | undefined },
+  deps: FeatureDeps & {
+    readonly reports: FileReports | undefined;
+    readonly ownFiles: OwnFilesKeeper | undefined;
+    readonly logs: LogKeeper | undefined;
+  },
   images: SwarmImages,
   gate: VolumeGate,
   tasks: () => WorkerTask[],
@@ -176,11 +183,18 @@ function taskSteps(
         changes: deps.executor.volumeChanges,
         pauses,
       }),
-    observe: (task, controller) => contained(deps.supervisor, 'logs', () => deps.logs?.observe(task, controller)),
-    beforeRemoval: (task, controller, signal) =>
-      deps.logs
+    observe: (task, controller) => {
+      contained(deps.supervisor, 'logs', () => deps.logs?.observe(task, controller));
+      contained(deps.supervisor, 'data', () => deps.ownFiles?.observe(task));
+    },
+    beforeRemoval: async (task, controller, signal) => {
+      await deps.logs
         ?.beforeRemoval(task, controller, signal)
-        .catch((error: unknown) => containBug(deps.supervisor, 'logs', error)),
+        .catch((error: unknown) => containBug(deps.supervisor, 'logs', error));
+      await deps.ownFiles
+        ?.beforeRemoval(task, signal)
+        .catch((error: unknown) => containBug(deps.supervisor, 'data', error));
+    },
     ownerOf: (id) => contained(deps.supervisor, 'backups', () => owningTaskId(id)),
     release: (taskId) => contained(deps.supervisor, 'data', () => gate.release(taskId)),
   };

@@ -15,7 +15,6 @@ export type FindingCode =
   | 'cron-no-node' | 'cron-failed' | 'cron-skipped' | 'cron-unfinished' | 'on-hold'
   | 'data-taken-back' | 'data-late' | 'data-empty' | 'label-without-effect' | 'wrong-label'
   | 'image-unsupplied' | 'login-not-renewed' | 'user-expires' | 'users-unserved' | 'alert-undelivered' | 'more-findings'
-  | 'data-outside-volumes'
   | 'data-elsewhere' | 'data-unpinned' | 'data-left-behind' | 'data-overlap' | 'data-missing' | 'data-made-anew'
   | 'data-outdated' | 'data-node-rejoined' | 'data-node-removed' | 'data-stranded' | 'data-two-stacks' | 'data-left'
   | 'data-old-copy-in-use' | 'data-newer-copy'

@@ -37,6 +37,6 @@ export function containerFilesOf(containerOf: (taskId: string) => Container | un
       const container = containerOf(taskIdIn(taskName));
       return container && { imageVolumes: container.imageVolumes, hasRun: container.state !== 'created' };
     },
-    ownBytes: async () => 0,
+    setAside: async () => undefined,
   };
 }

@@ -48,6 +48,7 @@ import { PluginController } from './plugins/plugin-controller.js';
 import { removeBoundFiles } from './containers/bound-files.js';
 import { DockerStorage } from './storage.js';
 import { EngineUsage } from './containers/usage.js';
+import { TaskAsides } from './volumes/task-asides.js';
 import { EngineVolumeChanges } from './volumes/volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
@@ -96,7 +97,8 @@ export class DockerExecutor implements Executor {
     this.images = new EngineImages(this.#engine);
     this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
     this.composeProjects = new EngineProjects(this.#engine, this.localVolumes);
-    this.containerFiles = new EngineContainerFiles(this.#engine);
+    const asides = new TaskAsides(this.#engine, this.localVolumes, options.stateDir);
+    this.containerFiles = new EngineContainerFiles(this.#engine, asides);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
     this.volumeChanges =
       options.copyProgram === undefined

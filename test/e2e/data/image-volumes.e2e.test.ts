@@ -81,7 +81,7 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
       await symlink(NEWEST_CLI, `${directory}/docker`);
       await writeFile(`${directory}/config.json`, JSON.stringify({ cliPluginsExtraDirs: [NEWEST_PLUGINS] }));
       await deploy(1, earlier.replace(/swarmd$/, 'swarmctl'));
-      await inTask('notes_old', `echo notes_old >${FILE}; head -c 40000000 /dev/zero >/stray`);
+      await inTask('notes_old', `echo notes_old >${FILE}`);
     }, HEAVY.timeoutMs);
 
     it('stays recorded in an upgrade and in a new service, and replaces no task', async () => {
@@ -125,11 +125,6 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
       expect(await w1.docker.ok(words(events))).toBe('die\nstart');
       await control('stack rm --volumes --yes plain');
       await w1.docker.ok(words('volume rm logs'));
-    });
-
-    it('has the doctor note the files outside it', async () => {
-      const noted = async () => (await control('cluster doctor --json')).match(/\w+(?= collects files)/g) ?? false;
-      expect(await waitFor('the note', noted, HEAVY)).toEqual(['notes_old']);
     });
 
     it('survives the removal of its container, a prune, a deployment and a rollback', async () => {

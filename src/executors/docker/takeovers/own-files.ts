@@ -72,16 +72,9 @@ export async function describeOwnFiles(
 ): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'writtenFiles' | 'ownFiles'>> {
   const container = await findIntact(engine, id, signal);
   if (container === undefined) return { writtenDirectories: [], writtenFiles: [], ownFiles: create(OwnFilesSchema) };
-  const targets = targetsOf(container);
   const changes = await changesOf(engine, id, signal).catch(unknownAfter(signal));
-  const written = writtenPaths(changes ?? [], targets).filter(({ path }) => !isBelowMount(path, targets));
-  const files: string[] = [];
-  let lookups = 0;
-  for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
-    // A directory counts as modified if a file has come and gone in it.
-    const mayBeDirectory = kind === 'modified' && lookups++ < LOOKUPS_MAX;
-    if (!mayBeDirectory || (await statOf(engine, id, path, signal))?.isDirectory !== true) files.push(path);
-  }
+  const written = writtenOutside(changes ?? [], targetsOf(container));
+  const files = await lastingFiles(engine, id, written, signal);
   const toldBytes = await filesSize(engine, id, signal);
   const isMeasurable = changes !== undefined && written.length <= MEASURED_FILES_MAX;
   const needsMeasuring = toldBytes === undefined || toldBytes > LARGE_BYTES;
@@ -100,6 +93,29 @@ export async function describeOwnFiles(
     freeBytes: await freeSpace(engine),
   });
   return { writtenDirectories: writtenDirectories(files), writtenFiles: firstFilesOf(files), ownFiles };
+}
+
+/** Whether a container has files outside its mounts that programs do not create again at each start. */
+export async function hasOwnFiles(engine: Engine, id: string, signal: AbortSignal): Promise<boolean> {
+  const container = await findIntact(engine, id, signal);
+  if (container === undefined) return false;
+  const written = writtenOutside(await changesOf(engine, id, signal), targetsOf(container));
+  return (await lastingFiles(engine, id, written, signal)).length > 0;
+}
+
+function writtenOutside(changes: readonly PathChange[], targets: readonly string[]): readonly PathChange[] {
+  return writtenPaths(changes, targets).filter(({ path }) => !isBelowMount(path, targets));
+}
+
+async function lastingFiles(engine: Engine, id: string, written: readonly PathChange[], signal: AbortSignal) {
+  const files: string[] = [];
+  let lookups = 0;
+  for (const { path, kind } of written.filter((change) => !isDispensable(change.path))) {
+    // A directory counts as modified if a file has come and gone in it.
+    const mayBeDirectory = kind === 'modified' && lookups++ < LOOKUPS_MAX;
+    if (!mayBeDirectory || (await statOf(engine, id, path, signal))?.isDirectory !== true) files.push(path);
+  }
+  return files;
 }
 
 /**

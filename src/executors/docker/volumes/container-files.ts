@@ -7,25 +7,27 @@ import { judgeDeletion } from '../../../features/data/model/index.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { isAnonymousName, keptMountsOf } from '../../../specs/kept-mounts.js';
 import { containerPath, type Engine } from '../engine/engine.js';
+import type { TaskAsides } from './task-asides.js';
 import { EngineStamps } from './volume-stamps.js';
 
 interface Inspected extends Pick<ContainerInspect, 'State' | 'Config'> {
   readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[] | null;
   readonly HostConfig?: { readonly Mounts?: readonly { readonly Source?: string; readonly Target: string }[] | null };
-  readonly SizeRw?: number;
 }
 
 export class EngineContainerFiles implements ContainerFiles {
-  constructor(private readonly engine: Engine) {}
+  constructor(
+    private readonly engine: Engine,
+    private readonly asides: TaskAsides,
+  ) {}
 
   async imageVolumes(taskName: string, signal: AbortSignal): Promise<ImageVolumes | undefined> {
     const container = await this.engine.find<Inspected>(`${containerPath(taskName)}/json`, signal);
     return container && { imageVolumes: imageVolumesOf(container), hasRun: container.State.Status !== 'created' };
   }
 
-  async ownBytes(taskName: string, signal: AbortSignal): Promise<number | undefined> {
-    const request = { method: 'GET', path: `${containerPath(taskName)}/json`, query: { size: true } } as const;
-    return (await this.engine.call<Inspected>(request, signal)).SizeRw;
+  setAside(task: Task, signal: AbortSignal): Promise<string | undefined> {
+    return this.asides.setAside(task, signal);
   }
 }
 

@@ -22,10 +22,9 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
-import { collectsFiles, measured, unmeasured, type Growth } from '../model/growth.js';
 import { asksToKeepFiles } from '../model/index.js';
 
-/** Time between two rounds. Each measures at most one container. */
+/** Time between two rounds. */
 const PERIOD_MS = 5_000;
 
 /**
@@ -41,15 +40,11 @@ interface FileReportsDeps {
   readonly log: FeatureLog;
 }
 
-/**
- * Tells the leader about files of containers that their specs do not show. Those are the anonymous volumes for an
- * image's `VOLUME`, and data that a container collects outside any volume.
- */
+/** Tells the leader about the anonymous volumes that containers have for their image's `VOLUME`. */
 export class FileReports {
   #channel: RpcChannel | undefined;
   /** The ids of the tasks whose anonymous volumes have been reported, or that have none. */
   readonly #reported = new Set<string>();
-  readonly #growths = new Map<string, Growth>();
 
   constructor(private readonly deps: FileReportsDeps) {}
 
@@ -109,15 +104,10 @@ export class FileReports {
   async #round(signal: AbortSignal): Promise<boolean> {
     const tasks = this.deps.tasks().filter(isWatched);
     const ids = new Set(tasks.map(({ id }) => id));
-    for (const known of [this.#reported, this.#growths])
-      for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
-    const unreported = tasks.filter(({ id, files }) => files === undefined && !this.#reported.has(id));
-    for (const work of [
-      ...unreported.map((task) => () => this.#reportVolumes(task, signal)),
-      () => this.#measureOne(tasks, signal),
-    ]) {
+    for (const id of this.#reported) if (!ids.has(id)) this.#reported.delete(id);
+    for (const task of tasks) {
       try {
-        await work();
+        await this.#reportVolumes(task, signal);
       } catch (error) {
         signal.throwIfAborted();
         if (isSwarmError(error, Code.UNIMPLEMENTED)) return false;
@@ -135,28 +125,6 @@ export class FileReports {
       await this.#send(task, { imageVolumes: found.imageVolumes, isUnused: !found.hasRun }, signal);
     }
     this.#reported.add(task.id);
-  }
-
-  /**
-   * Measures the files outside volumes for the first container that is due, and reports their size if the container
-   * seems to collect data there.
-   */
-  async #measureOne(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
-    const { clock, files } = this.deps;
-    const running = tasks.filter((task) => taskState(task) === TaskState.RUNNING);
-    for (const [task, ...replicas] of Map.groupBy(running, ({ serviceId }) => serviceId).values()) {
-      if (task === undefined || replicas.length > 0 || !asksToKeepFiles(task.serviceAnnotations)) continue;
-      const before = this.#growths.get(task.id) ?? unmeasured(clock.monotonicMs());
-      this.#growths.set(task.id, before);
-      if (before.dueMs > clock.monotonicMs() || (task.files?.collectedBytes ?? 0n) > 0n) continue;
-      this.#growths.set(task.id, measured(before, undefined, clock.monotonicMs()));
-      const growth = measured(before, await files.ownBytes(taskName(task), signal), clock.monotonicMs());
-      this.#growths.set(task.id, growth);
-      if (!collectsFiles(growth)) return;
-      const { imageVolumes = {} } = (await files.imageVolumes(taskName(task), signal)) ?? {};
-      await this.#send(task, { imageVolumes, collectedBytes: BigInt(growth.bytes ?? 0) }, signal);
-      return;
-    }
   }
 
   async #send(

@@ -5,7 +5,6 @@ import {
   isRunnable,
   nameOf,
   statusMs,
-  taskName,
   TaskState,
   updatedMs,
   type DataRecord,
@@ -13,7 +12,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import { argv, humanSize, listOf, remedy } from '../../../base/index.js';
+import { argv, listOf, remedy } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -29,7 +28,6 @@ import {
   isAt,
   isNodeLost,
   isOfRemovedSlot,
-  keepsImageVolumes,
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
@@ -97,7 +95,6 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         unsettledFinding(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),
-    ...collectedFindings(tx),
     ...strandedFindings(tx, records, { users, backupOf }, nowMs),
   ];
 }
@@ -243,36 +240,6 @@ function unsettledFinding(tx: ReadTransaction, record: DataRecord, nowMs: number
     sinceMs: nowMs,
     nodeId,
   };
-}
-
-/**
- * A note for each service with one replica whose container collects files outside its volumes. Compose would keep such
- * files through a reboot, but the swarm creates a new container for each task.
- */
-function collectedFindings(tx: ReadTransaction): readonly Finding[] {
-  const services = tx.find('service', by.all()).filter(({ spec }) => keepsImageVolumes(spec));
-  return services.flatMap((service) => {
-    const task = tx
-      .find('task', by.service(service.id))
-      .find((one) => isOnNode(one) && isRunnable(one) && (one.files?.collectedBytes ?? 0n) > 0n);
-    if (task?.files === undefined) return [];
-    const subject = nameOf(service);
-    return {
-      id: `data-files:${subject}`,
-      severity: 'note',
-      code: 'data-outside-volumes',
-      subject,
-      what: `service ${subject} collects files outside its volumes (${humanSize(task.files.collectedBytes)} when last measured)`,
-      why: 'each task has a new container, so a reboot, a crash or an update discards these files',
-      ...remedy(
-        `if you need them, save them with swarmctl task cp, and mount a volume at their path. To list them, run on ${nodeName(tx, task.nodeId)}:`,
-        argv`docker diff ${taskName(task)}`,
-      ),
-      sinceMs: createdMs(task),
-      serviceId: service.id,
-      event: service.id,
-    };
-  });
 }
 
 /**
