@@ -232,7 +232,7 @@ requires(STACKS)('the stacks of an earlier release', () => {
       });
 
       // The swarm is still on hold, so the date decides nothing.
-      if (hasBlog(release)) testBlog(lab, () => machine);
+      if (hasBlog(release)) testBlog(lab, () => machine, release);
       if (hasWiki(release)) testWiki(() => machine);
       if (hasForum(release)) testForum(() => machine);
 
@@ -324,7 +324,7 @@ requires(STACKS)('the old copies of an earlier release', () => {
   });
 });
 
-function testBlog(lab: Lab, machine: () => StackHost): void {
+function testBlog(lab: Lab, machine: () => StackHost, release: string): void {
   const shell = (service: string, script: string) => waitFor(service, () => machine().shell(service, script), SLOW);
   const written = () => shell('blog_web', 'cd /site && echo $(cat options.ini posts.db upload /app.ini)');
   const WRITTEN = 'written written written written';
@@ -356,9 +356,11 @@ function testBlog(lab: Lab, machine: () => StackHost): void {
 
   it('keep their tasks when the same folders are sent again', async () => {
     const containers = () => machine().host.docker.ok(words('ps --quiet --filter name=^blog_[a-z]+.1.'));
+    await machine().forgetImages('blog');
+    // Its archives do not say which files git tracks, so the first deployment sends them again.
+    if (release === '0.11.0') await machine().inBlog('stack deploy blog --yes');
     const before = await containers();
     expect(before.split('\n')).toHaveLength(4);
-    await machine().forgetImages('blog');
     await machine().inBlog('stack deploy blog --yes');
     expect([await containers(), await written()]).toEqual([before, WRITTEN]);
   });

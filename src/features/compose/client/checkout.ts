@@ -48,7 +48,7 @@ export async function openCheckout(
     }
     for (const path of missing.deleted) deleted.add(posix.join(one.source, path));
   }
-  return new Checkout(facts.disk, { folders: canList ? folders : undefined, earlier, kept, deleted }, facts);
+  return new Checkout(facts.disk, { folders, earlier, kept, deleted }, facts);
 }
 
 /** Reads the deployed configs that hold the files of these bind mounts. */

@@ -7,7 +7,7 @@ import type { KnownVariables } from '../../variables/client/stored-variables.js'
 import { DOT_ENV, merged } from '../../variables/model/variables.js';
 import type { FoundProject } from '../model/found-projects.js';
 import { withOnlyService } from '../model/named-services.js';
-import { mountedPayloads, noteStoredPayloads } from '../model/payloads.js';
+import { mountedPayloads } from '../model/payloads.js';
 import {
   mapValues,
   parseProject,
@@ -243,7 +243,6 @@ export class ComposeCli {
     if (Object.keys({ ...printed.services }).length === 0) {
       throw invalid('the project has no active service: add one, or use --profile');
     }
-    await noteStoredPayloads(this.deps.connection, printed, remarks);
     for (const name of Object.keys(printed.services)) this.#writtenNames.set(swarmName(name), name);
     const project = withSwarmNames(await this.#withStoredBraces(printed), remarks);
     return {

@@ -7,12 +7,6 @@ const VERSION_LABEL = 'com.docker.compose.version';
 const PROJECT_LABEL = 'com.docker.compose.project';
 const SERVICE_LABEL = 'com.docker.compose.service';
 
-/** The project and service for which Compose builds an image, as its files name them. */
-export interface BuiltFor {
-  readonly project: string;
-  readonly service: string;
-}
-
 /** An image with the details of each of its platforms. */
 export interface WholeImage {
   readonly image: ImageInspect;
@@ -24,53 +18,21 @@ export interface WholeImage {
  * Returns the tag for an image, which is a hash of its content. The tag is the same whichever version of Compose has
  * built the image.
  */
-export function contentTag(whole: WholeImage): string {
-  return tagWith(whole, withoutComposeLabels);
+export function contentTag({ image, parts }: WholeImage): string {
+  const fingerprints = (parts.length > 0 ? parts : [image]).map((one) => imageFingerprint(withoutComposeLabels(one)));
+  return createHash('sha256').update(fingerprints.sort().join()).digest('hex').slice(0, TAG_DIGITS);
 }
 
 /**
  * A hash of an image's platform and configuration, without its layers. It is added to the hash of a build's inputs, to
  * cover what comes from the builder's environment and not from the project, such as the default platform.
- * @returns the current hash, and then those that release 0.14.0 may have recorded.
  */
-export function settingsDigests(image: ImageInspect, builtFor: BuiltFor): readonly string[] {
-  return [withoutComposeLabels, ...earlierLabels(builtFor)].map((relabel) =>
-    imageFingerprint({ ...relabel(image), RootFS: {}, Created: '', Manifests: [] }),
-  );
+export function settingsDigest(image: ImageInspect): string {
+  return imageFingerprint({ ...withoutComposeLabels(image), RootFS: {}, Created: '', Manifests: [] });
 }
 
-/**
- * The tags that earlier releases may have given this image. Those up to 0.10.0 hashed all of Compose's labels, and those
- * up to 0.9.0 left out the list of the image's platforms (`Manifests`).
- */
-export function earlierTags(whole: WholeImage, builtFor: BuiltFor): readonly string[] {
-  const { image } = whole;
-  return [
-    ...earlierLabels(builtFor).map((relabel) => tagWith(whole, relabel)),
-    ...[image, { ...image, Manifests: [] }].map((one) => imageFingerprint(one).slice(0, TAG_DIGITS)),
-  ];
-}
-
-type Relabel = (image: ImageInspect) => ImageInspect;
-
-function tagWith({ image, parts }: WholeImage, relabel: Relabel): string {
-  const fingerprints = (parts.length > 0 ? parts : [image]).map((one) => imageFingerprint(relabel(one)));
-  return createHash('sha256').update(fingerprints.sort().join()).digest('hex').slice(0, TAG_DIGITS);
-}
-
-/** Releases up to 0.14.0 left out only the version. The image that they saw may have had the other labels. */
-function earlierLabels({ project, service }: BuiltFor): readonly Relabel[] {
-  return [
-    (image) => withLabels(image, { [VERSION_LABEL]: undefined }),
-    (image) => withLabels(image, { [VERSION_LABEL]: undefined, [PROJECT_LABEL]: project, [SERVICE_LABEL]: service }),
-  ];
-}
-
+/** A label whose value is undefined is left out of a fingerprint. */
 function withoutComposeLabels(image: ImageInspect): ImageInspect {
-  return withLabels(image, { [VERSION_LABEL]: undefined, [PROJECT_LABEL]: undefined, [SERVICE_LABEL]: undefined });
-}
-
-/** @param changes a label whose value is undefined is left out of a fingerprint. */
-function withLabels(image: ImageInspect, changes: Readonly<Record<string, string | undefined>>): ImageInspect {
-  return { ...image, Config: { ...image.Config, Labels: { ...(image.Config?.['Labels'] as object), ...changes } } };
+  const leftOut = { [VERSION_LABEL]: undefined, [PROJECT_LABEL]: undefined, [SERVICE_LABEL]: undefined };
+  return { ...image, Config: { ...image.Config, Labels: { ...(image.Config?.['Labels'] as object), ...leftOut } } };
 }

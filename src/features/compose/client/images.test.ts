@@ -10,7 +10,7 @@ import {
 } from '../../../api/index.js';
 import { Code, SECOND_MS, sleep, SwarmError } from '../../../base/index.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
-import { imageFingerprint, type ImageInspect } from '../../../platform/docker-client/index.js';
+import { type ImageInspect } from '../../../platform/docker-client/index.js';
 import { bindService } from '../../../rpc/index.js';
 import { abilityLabels, CONTAINERS_ABILITY, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
@@ -21,9 +21,6 @@ import { contentTag } from './content-name.js';
 import type { RunOptions } from './docker-command.js';
 
 const [OLD, NEW] = ['1', '2'].map((digit) => `sha256:${digit.repeat(64)}`) as [string, string];
-
-/** What that release records for the first build of 'a build without a cache', under Compose 2.40. */
-const INPUTS_OF_0_14 = 'd9f69995512d3b15341cc4ddcc9c735050d5622df5f808600850fc46074f6e2e';
 
 let world: TestWorld;
 let services: Named<ProjectService>;
@@ -194,20 +191,6 @@ describe('a build', () => {
     },
   );
 
-  it.each([
-    ['the same Compose on another engine', 'own', '2.40.3', false, true],
-    ['another Compose', 'own', '5.5.1', true, true],
-    ['other sources', 'edited', '2.40.3', true, false],
-  ])('compares the name that release 0.10.0 gave with what %s built', async (_what, layer, compose, isHere, stays) => {
-    const name = `swarmkit.invalid/shop-web:${imageFingerprint(result).slice(0, 12)}`;
-    const labels = `com.docker.stack.namespace=shop,com.docker.stack.image=${name}`;
-    await world.run(`service create --name shop_web --image ${name} --label ${labels} --detach`);
-    if (isHere) images.set(name, result);
-    result = imageOf(layer, compose);
-    expect(await deploy()).toMatchObject({ code: 0 });
-    expect([deployedImage() === name, images.get(deployedImage())?.RootFS]).toEqual([stays, result.RootFS]);
-  });
-
   it('of several platforms has a tag that covers each, but not the version of Compose', () => {
     const tagOf = (layer: string, compose: string) =>
       contentTag({ image: imageOf('a', compose), parts: [imageOf('a', compose), imageOf(layer, compose, 'arm64')] });
@@ -282,12 +265,6 @@ describe('a build without a cache', () => {
   it('keeps the deployed image under each version of Compose', async () => {
     await deploy();
     for (const compose of ['2.38.2', '5.5.1', '2.38.2']) expect(await isReplaced('', compose)).toBe(false);
-  });
-
-  it('keeps an image whose inputs release 0.14.0 has recorded', async () => {
-    await deploy();
-    await world.run(`service update shop_web --label-add com.docker.stack.image.inputs=${INPUTS_OF_0_14} --detach`);
-    expect([await isReplaced('', '2.38.2'), await isReplaced()]).toEqual([false, false]);
   });
 
   it('lets each service of a shared build keep its image after only one was forced', async () => {

@@ -28,7 +28,7 @@ import { deployedAs, deployedImage, type DeployTarget } from '../model/placement
 import type { NamedService } from '../model/project.js';
 import { BuildInputs, combinedDigest, type PendingInputs } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
-import { contentTag, earlierTags, settingsDigests, type BuiltFor, type WholeImage } from './content-name.js';
+import { contentTag, settingsDigest, type WholeImage } from './content-name.js';
 import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { keepTags } from './kept-tags.js';
@@ -76,10 +76,8 @@ export async function buildImages(
       const source = own.get(one.builder ?? '')?.image ?? one.name;
       const whole = await wholeImage(deps, await localImage(deps.engine, source, deps.connection.signal));
       const parts = await digests.get(one.builder)?.(whole.image);
-      const hashes = settingsDigests(whole.image, builtFor(deps, one)).flatMap(
-        (settings) => combinedDigest([parts?.all, settings]) ?? [],
-      );
-      const result = { whole, inputs: hashes, parts, isForced: flags.cache === false };
+      const hash = combinedDigest([parts?.all, settingsDigest(whole.image)]);
+      const result = { whole, inputs: hash, parts, isForced: flags.cache === false };
       for (const [name, image] of await nameImages(deps, one, deployTarget, result)) images.set(name, image);
       const reason = inputs.whyUnknown(one.builder ?? '');
       const isNew = one.users.some(
@@ -98,8 +96,8 @@ export async function buildImages(
 
 interface BuildResult {
   readonly whole: WholeImage;
-  /** The hash of the inputs, and then the forms that earlier releases gave it. Empty if the inputs are unknown. */
-  readonly inputs: readonly string[];
+  /** The hash of the inputs. Undefined if they are unknown. */
+  readonly inputs: string | undefined;
   readonly parts: InputParts | undefined;
   /** Set by `--no-cache`: the new image is deployed even if the build's inputs are unchanged. */
   readonly isForced: boolean;
@@ -142,10 +140,6 @@ function whyRebuilt(
   return imageCausesOf(label, parts, isBuiltFrom(user, deployTarget, inputs));
 }
 
-function builtFor({ compose }: ProjectDeps, { builder = '' }: LocalImage): BuiltFor {
-  return { project: compose.invocation.stack, service: compose.writtenName(builder) };
-}
-
 /**
  * Chooses the name under which a built image is deployed. If the deployed image was built from the same inputs, it
  * keeps that image's name. Comparing the images would not do, because a build without a cache never yields the same
@@ -157,7 +151,7 @@ async function nameImage(
   deployTarget: DeployTarget,
   { whole, inputs, parts, isForced }: BuildResult,
 ): Promise<BuiltImage> {
-  const facts = { architectures: imageArchitectures(whole.image), inputs: inputs[0], inputParts: parts };
+  const facts = { architectures: imageArchitectures(whole.image), inputs, inputParts: parts };
   const deployed = isForced ? undefined : await unchangedImage(deps, local, deployTarget, inputs);
   const isSameContent = deployed?.name.startsWith(`${local.repository}:${contentTag(whole)}`) === true;
   if (deployed === undefined || isSameContent)
@@ -227,7 +221,7 @@ async function removeNames(
 
 /**
  * Tags an image with a hash of its content, and returns the full name. If the deployed image has the same content, its
- * name is kept, even if an earlier release computed the tag differently. If the engine already has the same content
+ * name is kept. If the engine already has the same content
  * under that name, the tag stays on the existing image, because the nodes have that very image.
  */
 async function tagByContent(
@@ -242,11 +236,7 @@ async function tagByContent(
   const plain = `${repository}:${tag}`;
   const ofStack = inStack(`${repository}:${tag}`, compose.invocation.stack);
   const fresh = (isAdmin && deployTarget.isPreview !== true) || !isSwarmImage(plain) ? plain : ofStack;
-  const sameContent = [
-    plain,
-    ofStack,
-    ...earlierTags(built, builtFor(deps, local)).map((one) => `${repository}:${one}`),
-  ];
+  const sameContent = [plain, ofStack];
   const tagAs = async (name: string, { Id }: ImageInspect): Promise<string> => {
     const { code, err } = await docker.run(['tag', Id, name], {}, connection.signal);
     if (code !== 0) throw dockerCommandError(machine, `docker tag ${local.name}: ${err}`);

@@ -66,7 +66,7 @@ function sent(
     deployTarget: { ...TARGET, ...deployTarget },
     checkout: new Checkout(
       docker,
-      { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() },
+      { folders: [], earlier: [], kept: new Map(), deleted: new Set() },
       { ...TARGET, home: '/' },
     ),
     relativePaths: new Map([[`${root}/shared/a.conf`, '../shared/a.conf']]),

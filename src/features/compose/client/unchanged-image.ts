@@ -23,13 +23,13 @@ import { isFoundByDocker } from './image-sources.js';
 /**
  * Returns the image that the stack already runs, if it was built from the same inputs, and nodes can still get it.
  * `isHere` says whether the engine that builds has the image too.
- * @param inputs the hashes that a service may have recorded for the inputs of the new build.
+ * @param inputs the hash of the inputs of the new build.
  */
 export async function unchangedImage(
   deps: ProjectDeps,
   { repository, users }: LocalImage,
   deployTarget: DeployTarget,
-  inputs: readonly string[],
+  inputs: string | undefined,
 ): Promise<{ readonly name: string; readonly isHere: boolean } | undefined> {
   const name = users
     .filter((user) => isBuiltFrom(user, deployTarget, inputs))
@@ -72,8 +72,8 @@ function recordedLabels(service: Service | undefined): Named<string> {
   return Object.fromEntries(labels.filter(([key]) => key === INPUTS_LABEL || key === INPUT_PARTS_LABEL));
 }
 
-export function isBuiltFrom(user: NamedService, deployTarget: DeployTarget, inputs: readonly string[]): boolean {
-  return inputs.includes(recordedInputs(deployedAs(user, deployTarget)) ?? '');
+export function isBuiltFrom(user: NamedService, deployTarget: DeployTarget, inputs: string | undefined): boolean {
+  return inputs !== undefined && inputs === recordedInputs(deployedAs(user, deployTarget));
 }
 
 function recordedInputs(service: Service | undefined): string | undefined {

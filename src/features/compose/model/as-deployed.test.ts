@@ -32,24 +32,11 @@ const partOf = (subpath?: string) => ({
 const LOST = { environment: { UNSET: null }, ...tmpfs(0o1777), oom_score_adj: 5 };
 const DEFAULTS = { deploy: { labels: { [DEFAULTS_LABEL]: 'true' } } };
 
-it('gives a new service what docker stack has lost, and keeps it afterwards', () => {
+it('gives a service what docker stack loses', () => {
   const exact = { env: ['UNSET'], mounts: [{ tmpfsOptions: { mode: 0o1777 } }], oomScoreAdj: 5n };
   expect(containerOfSpec(specOf(LOST).task)).toMatchObject(exact);
-  for (const deployed of [undefined, specOf(LOST)])
+  for (const deployed of [undefined, specOf(LOST), specOf(tmpfs())])
     expect(next(LOST, deployed)).toEqual({ spec: specOf(LOST), noted: [] });
-});
-
-it('leaves a service as release 0.9.0 has deployed it, and says so', () => {
-  expect(next(LOST, specOf(tmpfs()))).toEqual({ spec: specOf(tmpfs()), noted: ['db.tmpfs', 'db.oom_score_adj'] });
-});
-
-it.each<[string, Partial<StackService>]>([
-  ['other variables', { environment: { UNSET: null, A: '1' } }],
-  ['another image', { image: 'new' }],
-  ['the new defaults', DEFAULTS],
-  ['a mode that release 0.9.0 refused', tmpfs(0o700)],
-])('completes it when it gets %s', (_what, change) => {
-  expect(next({ ...LOST, ...change }, specOf(tmpfs())).spec).toEqual(specOf({ ...LOST, ...change }));
 });
 
 it("takes the shell's value out of an empty variable, also where it is deployed", () => {

@@ -16,12 +16,6 @@ import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * The only `mode` of a tmpfs that releases up to 0.9.0 accepted in a Compose file. They left it out of the spec, so the
- * services that they deployed have no mode.
- */
-const DROPPED_MODE = 0o1777;
-
-/**
  * A value of `DEFAULTS_LABEL`. It marks a service that has the Compose defaults, but still mounts a whole volume
  * although the Compose file names a `subpath`. An old `docker stack deploy` dropped that key, and applying it now would
  * hide the service's files. This value tells later deployments to keep mounting the whole volume.
@@ -31,9 +25,8 @@ const EXCEPT_SUBPATH = 'except-subpath';
 const HEALTH_DURATIONS = ['interval', 'timeout', 'startPeriod', 'startInterval'] as const;
 
 /**
- * Adjusts a new spec to the form of the deployed spec, so that an unchanged project replaces no task. Earlier releases
- * deployed through `docker stack deploy`, whose versions sorted lists differently and dropped some keys of the Compose
- * file.
+ * Adjusts a new spec to the form of the deployed spec, so that an unchanged project replaces no task. The service may
+ * come from `docker stack deploy`, whose versions sort lists differently, and drop some keys of the file.
  * @param old the deployed spec. Undefined for a new service.
  * @param key the service's key in the project, for notes.
  */
@@ -52,10 +45,7 @@ export function asDeployed(
   const mayHaveLostSubpath = earlierDefaults === undefined || earlierDefaults === EXCEPT_SUBPATH;
   const mounts = mayHaveLostSubpath ? withWholeVolumes(exact.mounts, deployed, key, remarks) : exact.mounts;
   const isMarked = defaults !== undefined && !isDeepStrictEqual(mounts, exact.mounts);
-  const value =
-    defaults === undefined
-      ? withoutSettingsNeverDeployed({ ...exact, mounts }, deployed, key, remarks)
-      : { ...exact, mounts };
+  const value = { ...exact, mounts };
   // If a service had only a pids limit, `docker stack deploy` wrote an empty `limits` when it created the service, but
   // no `limits` in an update. So empty limits are left out if the deployed spec has no `limits`.
   const { nanoCpus, memoryBytes } = task.resources?.limits ?? {};
@@ -136,41 +126,4 @@ function withWholeVolumes(mounts: readonly Mount[], deployed: ContainerSpec, key
     });
     return { ...mount, volumeOptions: { ...options, subpath: '' } };
   });
-}
-
-/**
- * Leaves out the settings of a service that earlier releases dropped: the mode of a tmpfs, `oom_score_adj` and
- * variables without a value. Adding them would replace the tasks, so the service gets them only when its image,
- * command, variables or mounts change too.
- */
-function withoutSettingsNeverDeployed(
-  exact: ContainerSpec,
-  deployed: ContainerSpec,
-  key: string,
-  remarks: Remarks,
-): ContainerSpec {
-  const mounts = exact.mounts.map((mount): Mount => {
-    const { tmpfsOptions: options } = mount;
-    if (options?.mode !== DROPPED_MODE || options.options !== '') return mount;
-    return { ...mount, tmpfsOptions: options.sizeBytes === 0n ? undefined : { ...options, mode: 0 } };
-  });
-  const lossy = { ...exact, mounts, env: exact.env.filter((entry) => entry.includes('=')), oomScoreAdj: 0n };
-  if (!isDeepStrictEqual(replacingFieldsOf(lossy), replacingFieldsOf(deployed))) return exact;
-  const late = { tmpfs: !isDeepStrictEqual(mounts, exact.mounts), oom_score_adj: exact.oomScoreAdj !== 0n };
-  for (const [name, isLate] of Object.entries(late)) {
-    const text =
-      'its tasks were deployed without this setting, and get it when their image, command or variables change';
-    if (isLate)
-      remarks.note('kept-difference', `${key}.${name}`, text, { remedy: 'to get it now, add --new-defaults' });
-  }
-  return lossy;
-}
-
-/**
- * The fields that `withoutSettingsNeverDeployed` compares, in a form that ignores the order of lists. If one of them
- * has changed, the deployment replaces the tasks in any case, and may as well add the dropped settings.
- */
-function replacingFieldsOf({ image, env, command, args, mounts, oomScoreAdj }: ContainerSpec): unknown {
-  const mounted = mounts.map(({ target, source, tmpfsOptions }) => `${target} ${source} ${tmpfsOptions?.mode ?? 0}`);
-  return [image, env.toSorted(), [...command], [...args], mounted.sort(), oomScoreAdj];
 }

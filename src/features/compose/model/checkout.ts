@@ -14,8 +14,8 @@ import type { Remarks } from './remarks.js';
  * machine.
  */
 export interface SentBefore {
-  /** What the volume of each folder was sent last. Undefined while a manager is too old to list that. */
-  readonly folders: readonly SentFolder[] | undefined;
+  /** What the volume of each folder was sent last. */
+  readonly folders: readonly SentFolder[];
   readonly earlier: readonly EarlierFiles[];
   /** Sent files that this checkout lacks, and that are sent again unchanged. */
   readonly kept: ReadonlyMap<string, KeptFile>;

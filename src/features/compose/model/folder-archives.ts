@@ -109,7 +109,7 @@ export class FolderArchives {
     const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || tag === BY_GIT);
     if (files.length === 0 && last === undefined && !isRenewed) return [];
     if (root.isKnown) this.#noteOlderNodes(root);
-    const archive = this.#pack(root, files, checkout.before.folders && this.#removalsSinceLast(contents, files));
+    const archive = this.#pack(root, files, this.#removalsSinceLast(contents, files));
     return archive === undefined ? [] : this.#split(root, 'always', tag, archive);
   }
 
@@ -213,7 +213,7 @@ export class FolderArchives {
 
   /** The names of the deployed secrets with this folder's data (`once`) or settings (`always`). */
   #deployed({ volume }: SentRoot, sending: Sending): readonly string[] {
-    const last = this.facts.checkout.before.folders?.find((folder) => folder.volume === volume);
+    const last = this.facts.checkout.before.folders.find((folder) => folder.volume === volume);
     if (sending === 'always' && last !== undefined) return last.secretNames;
     const all = containersOfStack(this.stack, this.facts.deployTarget).map((container) =>
       partsOf(container, volume, sending),
@@ -236,16 +236,13 @@ export class FolderArchives {
   }
 }
 
-/**
- * Whether the settings equal those that were sent last. Release 0.11.0 did not record whether git tracked a file, so
- * that flag is compared only where it is known.
- */
+/** Whether the settings equal those that were sent last. */
 function isAsSent(files: readonly UnreadFile[], { settings, isOutdated }: SentFolder): boolean {
   const byPath = new Map(settings.map((file) => [file.path, file]));
   const isSame = (file: UnreadFile): boolean => {
     const earlier = byPath.get(file.path);
     if (earlier === undefined || !isSameFile(file, earlier)) return false;
-    return file.kind === 'folder' || (earlier.isTracked ?? file.isTracked) === file.isTracked;
+    return file.kind === 'folder' || earlier.isTracked === file.isTracked;
   };
   return !isOutdated && files.length === settings.length && files.every(isSame);
 }

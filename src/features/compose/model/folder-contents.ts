@@ -62,7 +62,7 @@ export class FolderContents {
     readonly root: SentRoot,
     private readonly facts: FolderFacts,
   ) {
-    this.last = facts.checkout.before.folders?.find(({ volume }) => volume === root.volume);
+    this.last = facts.checkout.before.folders.find(({ volume }) => volume === root.volume);
     this.#named = new Set(root.binds.map(({ source }) => posix.relative(root.source, source)));
     this.#seeded = new Map(this.last?.data.map((file) => [file.path, file]));
     const tree = facts.checkout.treeAt(root.source, (path) => this.#isLeftOut(path));
@@ -87,13 +87,10 @@ export class FolderContents {
   asSetting(file: LocalFile): UnreadFile {
     const { path, kind, mode, uid, gid } = file;
     const { checkout } = this.facts;
-    const plain = { ...this.#unread(file), mode: mode & 0o755 };
-    // Older managers cannot list what was sent, so only an archive with the same bytes as before avoids replacing the
-    // tasks. The entry therefore has only the fields that older releases wrote.
-    if (checkout.before.folders === undefined) return plain;
     const isOwned = kind === 'file' && (this.#named.has(path) || (mode & 0o004) === 0);
     return {
-      ...plain,
+      ...this.#unread(file),
+      mode: mode & 0o755,
       ...(isOwned && { uid, gid, mode: mode & 0o777 }),
       ...(this.#sendingOf(path) === 'always' && { isForced: true }),
       isTracked: checkout.isTracked(this.root.source, path),
@@ -142,10 +139,7 @@ export class FolderContents {
     const isTracked = checkout.isTracked(root.source, file.path);
     // A folder that git tracks counts as a setting if it was added after the volume was filled. Otherwise a new folder
     // with only a placeholder, such as .gitkeep, would never reach the volume.
-    if (file.kind === 'folder') {
-      const isFilled = root.isKnown && checkout.before.folders !== undefined;
-      return isTracked && isFilled && path !== '' && !this.#seeded.has(path);
-    }
+    if (file.kind === 'folder') return isTracked && root.isKnown && path !== '' && !this.#seeded.has(path);
     if (checkout.wasSent(source)) return isTracked || isTextFile(file);
     if (file.kind !== 'file' || !this.#named.has(file.path)) return isTracked;
     const wasData = this.#seeded.has(path) || (file.size === 0 && last?.spared.includes(path) === true);

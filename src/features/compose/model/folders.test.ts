@@ -86,7 +86,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
   const facts = {
     ...where,
     deployTarget,
-    checkout: new Checkout(docker, { folders: undefined, earlier: [], kept: new Map(), deleted: new Set() }, where),
+    checkout: new Checkout(docker, { folders: [], earlier: [], kept: new Map(), deleted: new Set() }, where),
     mayBindFolders: true,
     relativePaths: new Map([[`${base}/media`, '../media']]),
     settings: folderSettingsOf(written, where, remarks),

@@ -1,5 +1,4 @@
 import { listedPrivateFiles, PRIVATE_FILES_LABEL } from '../../../specs/labels.js';
-import type { Connection } from '../../connection.js';
 import { deployedContainer, type DeployTarget } from './placement.js';
 import type { Named, NamedService, Payload, PayloadUse, Project, ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -97,28 +96,4 @@ export function mountedPayloads(project: Project, kind: 'secrets' | 'configs'): 
   return Object.fromEntries(
     Object.entries(project[kind] ?? {}).filter(([key]) => uses.some(({ source }) => source === key)),
   );
-}
-
-/**
- * Adds a note for each secret that a release up to 0.9.0 may have stored wrongly in the swarm. There are two cases:
- * - No service mounts the secret, so it should never have been stored.
- * - The secret comes from a variable with a character such as a dash or a dot in its name. Those releases did not read
- *   the value of such a variable correctly, so the services have run with wrong content.
- */
-export async function noteStoredPayloads(connection: Connection, project: Project, remarks: Remarks): Promise<void> {
-  const mounted = mountedPayloads(project, 'secrets');
-  const doubtful = Object.entries(project.secrets ?? {}).filter(
-    ([key, { external, environment = '' }]) => external !== true && (!(key in mounted) || /\W/.test(environment)),
-  );
-  if (doubtful.length === 0) return;
-  const filters = { names: doubtful.map(([, { name }]) => name) };
-  const { secrets } = await connection.control.listSecrets({ filters }, connection.call);
-  for (const [key, { name, environment }] of doubtful) {
-    if (!secrets.some(({ spec }) => spec?.annotations?.name === name)) continue;
-    const text =
-      key in mounted
-        ? `an older swarmctl misread the name ${environment}: if the plan changes ${name}, its services get the correct value for the first time`
-        : `no service here mounts it, but the swarm has it from an earlier deployment: run swarmctl secret rm ${name}`;
-    remarks.note('stored-secret', `secrets.${key}`, text);
-  }
 }

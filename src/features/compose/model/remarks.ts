@@ -48,7 +48,6 @@ export type NoteKind =
   | 'running-image'
   | 'selinux'
   | 'server-copy'
-  | 'stored-secret'
   | 'stored-variable'
   | 'template'
   | 'unpushed-image'

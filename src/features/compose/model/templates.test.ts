@@ -8,11 +8,11 @@ import { environmentOf } from './templates.js';
 const taskWith = (value: string) => ({ runtime: { case: 'container' as const, value: { env: [`T=${value}`] } } });
 
 /** @param stored the part of the value that a stored variable has brought. */
-function translated(value: string, { stored = '', deployed = '', wantsNewDefaults = false } = {}) {
+function translated(value: string, { stored = '', deployed = '' } = {}) {
   const marked = stored === '' ? value : value.replace(stored, stored.replaceAll('{', '_'));
   const service = { environment: { T: value }, 'x-#stored': { T: marked } };
   const old = create(ServiceSchema, { spec: { annotations: { name: 'shop_web' }, task: taskWith(deployed) } });
-  const deployTarget = { services: [old], wantsNewDefaults } as unknown as DeployTarget;
+  const deployTarget = { services: [old] } as unknown as DeployTarget;
   const remarks = new Remarks();
   const namedService = { name: 'web', service, project: { name: 'shop', services: {} } };
   const inSpec = environmentOf(namedService, deployTarget, remarks)['T'] ?? '';
@@ -40,11 +40,4 @@ it('takes the advised escape, and leaves the templates of other programs', () =>
     arrives: '{{ .Task.Title }}',
     notes: expect.stringContaining('names no field'),
   });
-});
-
-it('keeps what an earlier release has deployed, until the user asks', () => {
-  const how = { stored: '{{.Task.Slot}}', deployed: '{{.Task.Slot}}' };
-  const notes = expect.stringContaining('--new-defaults');
-  expect(translated('{{.Task.Slot}}', how)).toMatchObject({ inSpec: how.deployed, notes });
-  expect(translated('{{.Task.Slot}}', { ...how, wantsNewDefaults: true }).arrives).toBe('{{.Task.Slot}}');
 });

@@ -30,11 +30,6 @@ export function environmentOf(
     const key = `services.${service}.environment.${name}`;
     const { text, isFilled, isDoubtful } = escaped(value, written['x-#stored']?.[name] ?? value);
     if (deployed.includes(`${name}=${text}`)) return text;
-    if (deployed.includes(`${name}=${inEarlierForm(value)}`) && deployTarget.wantsNewDefaults !== true) {
-      const remedy = 'to get it now, add --new-defaults';
-      remarks.note('kept-difference', key, 'its tasks have this value with other braces, until it changes', { remedy });
-      return inEarlierForm(value);
-    }
     const remedy = `to keep the braces, write ${ESCAPED_BRACES} for {{, or store the variable`;
     if (isFilled) remarks.note('template', key, 'the swarm fills in its template', { remedy });
     else if (isDoubtful) remarks.note('template', key, 'its template names no field of the swarm, and stays as it is');
@@ -61,12 +56,4 @@ function escaped(value: string, marked: string) {
     return isOurs ? braces : ESCAPED_BRACES;
   });
   return { text, isFilled, isDoubtful };
-}
-
-/**
- * Escapes a value as releases up to 0.13.0 did. A service that is deployed with this form keeps it while the value is
- * unchanged, so that no task is replaced.
- */
-function inEarlierForm(value: string): string {
-  return value.replaceAll(/\{\{(?![^{}]*\.(Service|Node|Task)\.)/g, ESCAPED_BRACES);
 }
