@@ -1,12 +1,11 @@
 import { posix } from 'node:path';
 import { msFromTimestamp } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
-import { SINCE_0_12 } from '../../../specs/abilities.js';
 import type { Connection } from '../../connection.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { listSentFiles, readSentFiles } from '../../folders/client/sent-files.js';
 import { Checkout, type EarlierFile, type EarlierFiles, type KeptFile } from '../model/checkout.js';
-import { managersHave } from '../model/defaults.js';
+import { managersRunSwarmd } from '../model/defaults.js';
 import { configsOfBinds, earlierInConfig, earlierInVolumes } from '../model/earlier-files.js';
 import { bindsOf, containersOfStack, type Bind, type ProjectPaths } from '../model/folder-roots.js';
 import { missingFiles } from '../model/missing-files.js';
@@ -25,7 +24,7 @@ export async function openCheckout(
   const { name: stack } = project;
   const { deployTarget } = facts;
   const binds = bindsOf(project, facts);
-  const canList = managersHave(SINCE_0_12, deployTarget);
+  const canList = managersRunSwarmd(deployTarget);
   const hasVolumes = containersOfStack(stack, deployTarget).some((container) => folderVolumesOf(container).length > 0);
   const folders = canList && hasVolumes ? await listSentFiles(connection, stack) : [];
   const inVolumes = earlierInVolumes(stack, folders, binds, facts);

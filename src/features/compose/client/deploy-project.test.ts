@@ -17,7 +17,7 @@ import {
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { groupMember, TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService, createClient } from '../../../rpc/index.js';
-import { abilityLabels, SINCE_0_13 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
 import { allDeployments } from '../../stacks/model/index.js';
 import type { DockerResult } from './docker-command.js';
@@ -186,7 +186,7 @@ it('sends nothing if the user says no', async () => {
   expect(changes()).toEqual(['build', 'tag']);
 });
 
-it.each([false, true])('refuses a changed network, and keeps an unchanged one (older leader: %s)', async (isOlder) => {
+it.each([false, true])('refuses a changed network, and keeps an unchanged one (stock leader: %s)', async (isOlder) => {
   world.isOlder = isOlder;
   const deploy = (internal: boolean) => {
     const services = { web: { image: 'x', networks: { back: null } } };
@@ -225,7 +225,7 @@ describe('a stack that changes after the plan', () => {
     ['y', false, ['shop_web']],
     ['n', false, ['shop_theirs']],
     ['n', true, ['shop_theirs']],
-  ])('is planned again, and the second answer counts: %s (older leader: %s)', async (second, isOlder, left) => {
+  ])('is planned again, and the second answer counts: %s (stock leader: %s)', async (second, isOlder, left) => {
     answers['config'] = config({ web: { image: 'web' } });
     const typed = ['y', second];
     const readLine = async () => {
@@ -422,7 +422,7 @@ describe('the VOLUME of an image', () => {
   it('is left to the leader by a label in a service without the defaults', async () => {
     await world.store.update((tx) => {
       const node = tx.get('node', 'node1')!;
-      const engine = create(EngineDescriptionSchema, { labels: abilityLabels([SINCE_0_13]) });
+      const engine = create(EngineDescriptionSchema, { labels: abilityLabels([PROTOCOL_LEVEL]) });
       tx.update('node', { ...node, role: NodeRole.MANAGER, description: { ...node.description!, engine } });
     });
     await putDb(undefined);

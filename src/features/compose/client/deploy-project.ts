@@ -329,7 +329,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   ]);
   const before = deployed.flatMap(({ spec }) => spec ?? []);
   const after = [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))];
-  // An older leader does not warn of lost data, so the client adds the warnings that the plan lacks.
+  // A stock leader does not warn of lost data, so the client adds the warnings that the plan lacks.
   const risks = steps.flatMap((step) => step.risks);
   const losses = lossWarnings(before, after, 'deployment').filter((text) => !risks.includes(text));
   return {

@@ -8,7 +8,7 @@ import type { Connection } from '../../connection.js';
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { isLeaderStock } from '../../leader-abilities.js';
 import { localImagesOf, type BuiltImages } from '../model/builds.js';
-import { hasComposeDefaults, managersHave } from '../model/defaults.js';
+import { hasComposeDefaults, managersRunSwarmd } from '../model/defaults.js';
 import { volumeKeyFor } from '../model/mounts.js';
 import { deployedAs, deployedContainer, isConstrained, isSpread, type DeployTarget } from '../model/placement.js';
 import {
@@ -148,7 +148,7 @@ function isLeftToSwarm(namedService: NamedService, target: string, deployTarget:
 function needsLabel(namedService: NamedService, deployTarget: DeployTarget, hasUnnamed: boolean): boolean {
   if (hasComposeDefaults(namedService, deployTarget) || !isSingle(namedService)) return false;
   const hasLabel = deployedAs(namedService, deployTarget)?.spec?.annotations?.labels[DATA_KEEP_LABEL] !== undefined;
-  return hasLabel || (hasUnnamed && managersHave(SINCE_0_13, deployTarget));
+  return hasLabel || (hasUnnamed && managersRunSwarmd(deployTarget));
 }
 
 /**

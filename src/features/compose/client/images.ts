@@ -8,7 +8,6 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { errorText, isSwarmError, NEVER, newId, oneLine, within } from '../../../base/index.js';
-import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { findImage, localImage, pushImage, type PushEvent } from '../../images/client/push.js';
 import { imageArchitectures, platformInspections, type ImageInspect } from '../../images/model/image-fingerprint.js';
 import { inStack, stackOfImage } from '../../images/model/stack-image.js';
@@ -22,7 +21,7 @@ import {
   type LocalImage,
   type RunImage,
 } from '../model/builds.js';
-import { managersHave } from '../model/defaults.js';
+import { managersRunSwarmd } from '../model/defaults.js';
 import { imageCausesOf, type InputParts } from '../model/input-parts.js';
 import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
 import type { NamedService } from '../model/project.js';
@@ -336,7 +335,7 @@ async function sendToNodes(
   needing: ReadonlySet<string>,
 ): Promise<void> {
   const onProgress = (progress: PushEvent) => report({ kind: 'send-progress', progress });
-  const isBuiltOnManager = isAdmin && deployTarget.isRemote === true && managersHave(SINCE_0_11, deployTarget);
+  const isBuiltOnManager = isAdmin && deployTarget.isRemote === true && managersRunSwarmd(deployTarget);
   const push = { name, nodes: [], sourceNodeId: isBuiltOnManager ? deployTarget.nodeId : undefined };
   const sent = await pushImage(connection, push, engine, onProgress).catch(async (error: unknown) => {
     if (!isSwarmError(error) || connection.signal.aborted) throw error;

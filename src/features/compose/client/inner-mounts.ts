@@ -20,7 +20,7 @@ export async function checkInnerMounts(
   const nodeId = projectNodeIdOf(deployTarget);
   const request = { nodeId, directories: bound.map(({ directory }) => directory) };
   const report = await connection.adoptions.findInnerMounts(request, longCall(connection)).catch((error: unknown) => {
-    // An older leader or node cannot look, which is no reason to refuse.
+    // A stock leader or node cannot look, which is no reason to refuse.
     if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.FAILED_PRECONDITION)) return undefined;
     throw error;
   });

@@ -49,7 +49,7 @@ export async function lossesOf(
   return [...new Map(losses.map((loss) => [`${loss.name} ${loss.hostname}`, loss])).values()];
 }
 
-/** @param listed undefined if the leader is too old to list copies. */
+/** @param listed undefined if the leader is stock, and lists no copies. */
 function leftCopies(
   { volume, nodeId, isLeftEverywhere = false, successor }: LeftVolume,
   listed: readonly DataCopy[] | undefined,

@@ -151,10 +151,7 @@ function conflictWith({ name, hostname }: Record<'name' | 'hostname', string>, {
   return `Compose still runs this project on ${hostname}: ${remedy}`;
 }
 
-/**
- * Swallows PERMISSION_DENIED, and rethrows other errors. An older manager answers so if a user who is not an admin
- * makes a call that the manager does not know.
- */
+/** For `catch`: a user who may only read cannot ask the nodes. */
 function unlessDenied(error: unknown): undefined {
   if (!isSwarmError(error, Code.PERMISSION_DENIED)) throw error;
   return undefined;

@@ -317,14 +317,11 @@ describe('--adopt', () => {
     expect(err + out).not.toContain('sesame');
   });
 
-  it.each([
-    [Code.UNIMPLEMENTED, 'upgrade the managers'],
-    [Code.FAILED_PRECONDITION, 'too old'],
-  ])('says what it has not compared under an older leader or node', async (code, reason) => {
+  it('says what it has not compared if the node cannot', async () => {
     runs();
-    compare = () => Promise.reject(new SwarmError(code, 'too old'));
+    compare = () => Promise.reject(new SwarmError(Code.FAILED_PRECONDITION, 'no engine'));
     const { err } = await deploy('--adopt=app');
-    expect(err).toContain(`warning: only images, variables, ports and replicas were compared: ${reason}`);
+    expect(err).toContain('warning: only images, variables, ports and replicas were compared: no engine');
     expect(err).not.toContain('the same images');
   });
 

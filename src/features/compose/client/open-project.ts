@@ -1,13 +1,6 @@
 import { posix } from 'node:path';
-import {
-  nodeName,
-  type AdoptedProject,
-  type NodeInventory,
-  type StackVariable,
-  type UsedEnvFile,
-} from '../../../api/index.js';
+import { type AdoptedProject, type NodeInventory, type StackVariable, type UsedEnvFile } from '../../../api/index.js';
 import { argv, commandLine, refusal } from '../../../base/index.js';
-import { hasAbility, SINCE_0_11, SINCE_0_13, SINCE_0_14 } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
 import { withoutTag } from '../../data/model/index.js';
 import { listInventory } from '../../inventory/client/index.js';
@@ -22,7 +15,7 @@ import {
   type MatchedContainer,
 } from '../model/adoption.js';
 import { asPreview } from '../model/as-preview.js';
-import { managersHave } from '../model/defaults.js';
+import { managersRunSwarmd } from '../model/defaults.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { folderSettingsOf } from '../model/folder-settings.js';
 import {
@@ -111,16 +104,7 @@ async function openPreview(
   isFirst: boolean,
   remarks: Remarks,
 ): Promise<OpenedProject> {
-  if (!managersHave(SINCE_0_13, deployTarget))
-    throw refusal('--preview: a manager runs stock Docker: upgrade or demote it');
-  for (const node of deployTarget.nodes.filter((one) => hasAbility(one, SINCE_0_11) && !hasAbility(one, SINCE_0_13))) {
-    const text = 'requests to a preview fail if they pass a proxy on';
-    remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
-  }
-  for (const node of deployTarget.nodes.filter((one) => hasAbility(one, SINCE_0_13) && !hasAbility(one, SINCE_0_14))) {
-    const text = 'a preview does not yield to other stacks under the older swarmd of';
-    remarks.note('older-node', '--preview', text, { about: nodeName(node), remedy: 'upgrade swarmd there' });
-  }
+  if (!managersRunSwarmd(deployTarget)) throw refusal('--preview: a manager runs stock Docker: upgrade or demote it');
   const { project, readRemarks } = await read(deps);
   remarks.add(readRemarks);
   const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);

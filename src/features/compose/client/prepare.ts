@@ -5,7 +5,7 @@ import { checkHostPaths } from '../model/as-preview.js';
 import { localImagesOf, withBuildersFirst, type BuiltImages } from '../model/builds.js';
 import { withExternalNetworks } from '../model/closed-ports.js';
 import { describeProject } from '../model/found-projects.js';
-import { checkLeader, checkUsersImages } from '../model/leader.js';
+import { checkLeader } from '../model/leader.js';
 import { noteLeftVolumes } from '../model/left-behind.js';
 import { withNamedVolumes } from '../model/mounts.js';
 import { checkNameLengths } from '../model/name-lengths.js';
@@ -74,7 +74,7 @@ export async function prepare(
   earlier?: Prepared,
   built: BuiltImages = new Map(),
 ): Promise<Prepared> {
-  const { connection, compose, isAdmin } = deps;
+  const { connection, compose } = deps;
   const [current] = await Promise.all([readDeployTarget(deps, compose.invocation), compose.known()]);
   const remarks = new Remarks();
   const reusable = earlier && hasSameFiles(earlier.project.name, earlier.deployTarget, current) ? earlier : undefined;
@@ -110,7 +110,6 @@ export async function prepare(
   await checkHeldPorts(deps, { items, deployTarget }, remarks);
   if (deps.only === undefined) checkCopies(project, Object.keys(file.services), deployTarget, remarks);
   checkLeader(project, file, deployTarget.nodes, remarks);
-  if (!isAdmin) checkUsersImages(project, deployTarget, remarks);
   const data = await findData(deps, project, deployTarget, folders, remarks);
   await checkNewDirectories(deps, { ...folders, project }, deployTarget, remarks);
   if (reusable === undefined) await checkInnerMounts(deps, folders.bound, deployTarget, remarks);

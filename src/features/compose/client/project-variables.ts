@@ -32,7 +32,7 @@ export interface EnvFile {
 
 /**
  * Reads the variables that the swarm stores for the stack, and the list of env files that its last deployment used.
- * Throws if the stack has stored variables, but the leader is too old to return them.
+ * Throws if the stack has stored variables, but the leader is stock, and cannot return them.
  */
 export async function knownVariables(
   { connection, machine, isAdmin }: Pick<Toolchain, 'connection' | 'machine' | 'isAdmin'>,
@@ -42,13 +42,12 @@ export async function knownVariables(
   if (known !== undefined) return known;
   const { resources } = await connection.control.listResources({ filters: { kind: VARIABLES_KIND } }, connection.call);
   const sources = resources.map(variableSources.recordIn).find((one) => one?.stack === stack);
-  // An older manager shows that record only to admins. For other users, the last deployment tells whether the stack has
+  // Only an admin is sure to see that record. For other users, the last deployment tells whether the stack has
   // stored variables.
   const deployments = isAdmin ? [] : await readDeployments(connection, stack);
   const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
   if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) return { variables: [], files: sources?.files ?? [] };
-  // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error,
-  // under a leader of any release.
+  // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error.
   if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
   throw stockLeaderRefusal(`read the stored variables of ${stack}`);
 }
@@ -130,7 +129,7 @@ export function envOverrides(
   stored: readonly StackVariable[],
 ): string | undefined {
   const pathOf = ({ file }: StackVariable): string => {
-    // Behind a symbolic link, earlier releases have stored the way from the project's real path to the shell's path.
+    // Behind a symbolic link, a stored name may be the way from the project's real path to the shell's path.
     const fromRealPath = resolve(docker.realPath?.(directory) ?? directory, file);
     return isWithin(fromRealPath, directory) ? fromRealPath : resolve(directory, file);
   };

@@ -83,10 +83,8 @@ export async function compareWithCompose(
     const { differences } = await connection.adoptions.compareProject(request, longCall(connection));
     return linesOf(differences);
   } catch (error) {
-    const isOlderLeader = isSwarmError(error, Code.UNIMPLEMENTED);
-    if (!isOlderLeader && !isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
-    const reason = isOlderLeader ? 'upgrade the managers' : errorText(error);
-    const warning = warningNotice(`only images, variables, ports and replicas were compared: ${reason}`);
+    if (!isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+    const warning = warningNotice(`only images, variables, ports and replicas were compared: ${errorText(error)}`);
     return [...linesOf([]), warning];
   }
 }

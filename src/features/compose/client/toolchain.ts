@@ -96,8 +96,8 @@ async function throughContext(
 }
 
 /**
- * Whether the manager can tunnel its Engine API through this connection. Older managers cannot, and no manager does it
- * for a user who logs in with a certificate.
+ * Whether the manager can tunnel its Engine API through this connection. No manager does that for a user
+ * who logs in with a certificate.
  */
 async function tunnelsEngine({ engineConnections, call }: Connection): Promise<boolean> {
   const attempt = async (): Promise<true> => {

@@ -12,7 +12,7 @@ import type { Remarks } from '../model/remarks.js';
  * Finds the local volumes with `driver_opts` that should not keep their services on one node, and returns their names.
  * Such a volume may be meant as one for each node, like a cache in a tmpfs. Or it may hold the same files everywhere,
  * like a directory on which each node mounts a NAS. A volume that is unpinned only because it is already in use on
- * several nodes, or because the leader is too old, gets a note.
+ * several nodes, or because the leader is stock, gets a note.
  */
 export async function unpinnedVolumesOf(
   connection: Connection,

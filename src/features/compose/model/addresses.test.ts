@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { create, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
-import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import type { Named, Project } from './project.js';
 import { Remarks } from './remarks.js';
@@ -12,7 +12,7 @@ const SUBNET = { ipam: { config: [{ subnet: '10.5.0.0/24' }] } };
 const at = (ipv4_address: string, keys = {}) => ({ networks: { net: { ipv4_address } }, ...keys });
 
 function translated(services: Named<object>, network = {}, target: Partial<DeployTarget> = {}) {
-  const description = { engine: { labels: abilityLabels([SINCE_0_11]) } };
+  const description = { engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
   const nodes = [create(NodeSchema, { role: NodeRole.MANAGER, description })];
   const place = { directory: '/srv', nodeId: 'n', architecture: 'x86_64', hostnames: new Map() };
   const project: Project = { name: 'shop', services, networks: { net: { name: 'shop_net', ...network } } };
@@ -81,7 +81,7 @@ describe('a fixed address', () => {
     ['is in no subnet', { web: at('10.6.0.9') }, {}],
     ['db has 10.5.0.9 too', { web: at('10.5.0.9'), db: at('10.5.0.9') }, {}],
     ['the service has several', { web: at('10.5.0.9', { scale: 2 }) }, {}],
-    ['older manager', { web: at('10.5.0.9') }, { nodes: [] }],
+    ['stock manager', { web: at('10.5.0.9') }, { nodes: [] }],
   ])('is refused by name: %s', (words, services, target) => {
     const [first] = translated(services, SUBNET, target).obstacles;
     expect(first).toMatch(new RegExp(`^services.web.networks.net.ipv4_address: .*${words}`));

@@ -1,5 +1,4 @@
 import { listOf } from '../../../base/index.js';
-import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import {
   ADDRESS_LABEL,
@@ -9,7 +8,7 @@ import {
   isInSubnet,
   LISTEN_LABEL,
 } from '../../ports/model/index.js';
-import { hasComposeDefaults, managersHave } from './defaults.js';
+import { hasComposeDefaults, managersRunSwarmd } from './defaults.js';
 import type { DeployTarget } from './placement.js';
 import { hasAddress, wantsRelay } from './ports.js';
 import {
@@ -36,7 +35,7 @@ export function addressLabels(
   // A published port asks for the real addresses of its clients, except in a privileged container. Such a container may
   // forward connections by NAT, as Docker in Docker does, and its replies to real client addresses would be lost.
   const wantsClients = service.privileged !== true && ports.some((port) => !hasAddress(port) && port.mode !== 'host');
-  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersHave(SINCE_0_11, deployTarget)) {
+  if (wantsClients && !hasDefaults && labels[CLIENT_IP_LABEL] === undefined && managersRunSwarmd(deployTarget)) {
     remarks.note('client-ip', `services.${name}.ports`, "the server sees a node's address instead of its clients'", {
       remedy: 'deploy once with --new-defaults, which replaces the tasks',
     });
@@ -115,7 +114,7 @@ function problemOf(
   deployTarget: DeployTarget,
 ): string | undefined {
   const { name, project } = namedService;
-  if (!managersHave(SINCE_0_11, deployTarget)) {
+  if (!managersRunSwarmd(deployTarget)) {
     return 'a stock manager gives no fixed addresses: upgrade or demote it, or remove the address';
   }
   if (!hasOneTask(namedService))

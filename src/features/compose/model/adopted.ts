@@ -1,10 +1,9 @@
 import type { AdoptedProject } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
-import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { leadsTo } from '../../adoption/model/handback-mappings.js';
 import { cleanPath } from '../../data/model/index.js';
 import { projectPath } from '../../folders/model/folder-names.js';
-import { managersHave } from './defaults.js';
+import { managersRunSwarmd } from './defaults.js';
 import { bindsOf, type ProjectPaths } from './folder-roots.js';
 import { HERE } from './folder-settings.js';
 import { localVolumesOf, volumeKeyFor } from './mounts.js';
@@ -213,7 +212,7 @@ function onProjectNode(
 function needsPinForVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
   const volumes = localVolumesOf(namedService);
   if (volumes.length === 0) return false;
-  if (!managersHave(SINCE_0_15, deployTarget) || !hasOnlyRecordedVolumes(namedService, deployTarget)) return true;
+  if (!managersRunSwarmd(deployTarget) || !hasOnlyRecordedVolumes(namedService, deployTarget)) return true;
   const replicas = replicasOf(namedService.service);
   if (deployTarget.takeoverContainers !== undefined) return replicas > 1;
   const limit = namedService.service.deploy?.placement?.max_replicas_per_node || Infinity;

@@ -1,11 +1,10 @@
-import { SINCE_0_10, SINCE_0_13 } from '../../../specs/abilities.js';
 import { UNLESS_COMPLETED } from '../../../specs/completion.js';
 import { RESTART_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
 import { CONTAINER_NAME_LABEL } from '../../tunnels/model/labels.js';
-import { hasComposeDefaults, managersHave } from './defaults.js';
+import { hasComposeDefaults, managersRunSwarmd } from './defaults.js';
 import { staysWithData, type DeployTarget } from './placement.js';
 import { awaitedBy, isGlobal, isJob, type Named, type NamedService, type ProjectService } from './project.js';
 import type { StackDeploy } from './stack-file.js';
@@ -73,17 +72,17 @@ function labelsOf(namedService: NamedService, deployTarget: DeployTarget): Named
 function nameWithoutAlias(namedService: NamedService, deployTarget: DeployTarget): string | undefined {
   const { container_name, network_mode } = namedService.service;
   const hasAlias = container_name !== namedService.name && network_mode === undefined;
-  return hasAlias || isJob(namedService) || !managersHave(SINCE_0_13, deployTarget) ? undefined : container_name;
+  return hasAlias || isJob(namedService) || !managersRunSwarmd(deployTarget) ? undefined : container_name;
 }
 
 /**
  * Whether a task of the service that exits with 0 should stay stopped, as it would under Compose. That holds for a
- * service that is not a job and has no restart policy, if all managers know the label for it.
+ * service that is not a job and has no restart policy, unless a manager is stock.
  */
 function mayRunOnce(namedService: NamedService, deployTarget: DeployTarget): boolean {
   const { restart, deploy } = namedService.service;
   if (restart !== undefined || deploy?.restart_policy !== undefined || isJob(namedService)) return false;
-  return managersHave(SINCE_0_10, deployTarget);
+  return managersRunSwarmd(deployTarget);
 }
 
 /**

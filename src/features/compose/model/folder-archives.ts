@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
 import type { SentFolder } from '../../../api/index.js';
-import { humanSize, listOf } from '../../../base/index.js';
-import { hasAbility, SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
+import { humanSize } from '../../../base/index.js';
 import {
   packed,
   partsOf,
@@ -108,7 +107,6 @@ export class FolderArchives {
     if (last !== undefined && isAsSent(files, last)) return this.kept(root, ['always']);
     const isRenewed = this.#deployed(root, 'always').length > 0 && (root.kind === 'copy' || tag === BY_GIT);
     if (files.length === 0 && last === undefined && !isRenewed) return [];
-    if (root.isKnown) this.#noteOlderNodes(root);
     const archive = this.#pack(root, files, this.#removalsSinceLast(contents, files));
     return archive === undefined ? [] : this.#split(root, 'always', tag, archive);
   }
@@ -173,15 +171,6 @@ export class FolderArchives {
         removed.flatMap(({ isTracked, path }) => (isTracked === true ? [] : path)),
       ),
     };
-  }
-
-  #noteOlderNodes({ path }: SentRoot): void {
-    const { nodes, hostnames } = this.facts.deployTarget;
-    const older = nodes.filter((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_12));
-    if (older.length === 0) return;
-    const text = 'an older swarmd may overwrite what services wrote there, or remove files that this checkout lacks';
-    const remedy = `upgrade ${listOf(older.map(({ id }) => hostnames.get(id) ?? id))}`;
-    this.remarks.note('older-node', writtenPath(path), text, { remedy });
   }
 
   #canSend(root: SentRoot, files: readonly LocalFile[]): boolean {

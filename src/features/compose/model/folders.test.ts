@@ -16,7 +16,7 @@ import {
 } from '../../../api/index.js';
 import { needsProgram } from '../../../base/needs.test-helper.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
-import { abilityLabels, SINCE_0_11 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { dataResource, outdatedFolder } from '../../data/model/index.js';
 import { unpacked } from '../../data/model/sent-files.js';
@@ -79,7 +79,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
     }),
   }));
   const written = { name: 'shop', services, 'x-swarmkit-folders': settings } as Project;
-  const swarm = { nodeId: 'n1', hostnames: new Map([['n1', 'm1']]), nodes: [manager([SINCE_0_11])] };
+  const swarm = { nodeId: 'n1', hostnames: new Map([['n1', 'm1']]), nodes: [manager([PROTOCOL_LEVEL])] };
   const deployTarget = { ...swarm, directory, isRemote: true, architecture: '', services: [], records: [], ...given };
   const remarks = new Remarks();
   const where = { directory, home: '/home/me' };
@@ -195,9 +195,7 @@ describe('through a context', () => {
     const first = tried(source);
     const seeds = ({ project }: typeof first) =>
       Object.entries(project.secrets ?? {}).filter(([key]) => key.includes('once'));
-    expect(tried({ ...source, deployTarget: after(first) }).notes).toMatch(
-      /^\.: an older swarmd may overwrite[^\n]*upgrade m1$/,
-    );
+    expect(tried({ ...source, deployTarget: after(first) }).notes).toBe('');
     const later = tried({ ...source, files: { ...files, 'local/b': '2' }, deployTarget: after(first) });
     expect(seeds(later)).toEqual(seeds(first).map(([key, { name }]) => [key, { name, external: true }]));
     expect(later.notes).toContain('./local/b: not sent, because they count as data');
@@ -224,7 +222,7 @@ describe('through a context', () => {
     ['.send: write always, once or never', { settings: { './data': { send: 'twice' } } }],
     ['.backup: a folder takes send, from, name, labels', { settings: { './data': { backup: '@daily' } } }],
     ['a part of the volume of ./data', { settings: { './data/a': { labels: {} } } }],
-    ['a manager is too old', { deployTarget: { nodes: [manager([])] } }],
+    ['a stock manager cannot keep it', { deployTarget: { nodes: [manager([])] } }],
     [
       "{ './a,b [1]''s': { send: never } }",
       { mounts: { app: ["./a,b [1]'s:/a"] }, files: { "a,b [1]'s/large": 2 ** 29 } },
@@ -251,7 +249,7 @@ describe('a folder that the manager has', () => {
     expect(bound).toEqual([{ volume: 'shop_folder.data', directory: `${directory}/data`, isHere: true }]);
   });
 
-  it.each([true, false])('stays the bind mount of an earlier release, from any checkout (remote: %s)', (isRemote) => {
+  it.each([true, false])('stays the bind mount of a stack file, from any checkout (remote: %s)', (isRemote) => {
     const deployTarget = { isRemote, services: earlier('/srv/shop/data', '/other') };
     const { project, shown, notes } = tried({ mounts, deployTarget });
     expect(shown['app']).toEqual(['/srv/shop/data /data']);
@@ -326,7 +324,7 @@ it.each([
   ['create_host_path: false', false, { bind: { create_host_path: false } }, {}, []],
   ['a service that may change its node', false, {}, { placement: { constraints: ['node.role==worker'] } }, []],
   ['a global service', true, {}, { mode: 'global' }, []],
-  ['a service of an earlier release', false, {}, {}, [serviceWith({ mounts: [{ source: '/mnt/a' }] })]],
+  ['a service of a stack file', false, {}, {}, [serviceWith({ mounts: [{ source: '/mnt/a' }] })]],
 ])('lets the node create a missing path for %s: %s', (_name, isCreated, keys, deploy, services) => {
   const mount = { type: 'bind', source: '/mnt/a', target: '/a', bind: {}, ...keys };
   const namedService = { name: 'app', service: { volumes: [mount], deploy }, project: { name: 'shop', services: {} } };

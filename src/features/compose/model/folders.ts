@@ -1,10 +1,9 @@
 import { posix } from 'node:path';
 import { argv, commandLine, isWithin } from '../../../base/index.js';
-import { SINCE_0_11 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
 import { keyOfFolder, PLACEHOLDER, projectPath, writtenPath } from '../../folders/model/folder-names.js';
-import { managersHave } from './defaults.js';
+import { managersRunSwarmd } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
 import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
 import { resolveNodeDirectory, canBecomeBoundVolume, type NodeDirectory } from './folder-places.js';
@@ -146,9 +145,9 @@ function resolveRoot(
     if (!isHere) remarks.note('project-files', path, text, { about: place.directory, remedy });
     return { ...root, place, hasVolume: false, isHere, parts: [] };
   }
-  if (!managersHave(SINCE_0_11, deployTarget)) {
-    const remedy = 'upgrade it, or use a named volume, or add :ro to a small file that the service only reads';
-    remarks.refuse(first?.key ?? path, `${path} is on this machine, and a manager is too old to keep it: ${remedy}`);
+  if (!managersRunSwarmd(deployTarget)) {
+    const remedy = 'demote it, or use a named volume, or add :ro to a small file that the service only reads';
+    remarks.refuse(first?.key ?? path, `${path} is on this machine, and a stock manager cannot keep it: ${remedy}`);
   }
   const parts = isHere ? archives.kept(root) : archives.sent(root, place !== undefined);
   return { ...root, place, hasVolume: true, isHere, parts };

@@ -103,7 +103,7 @@ export function formerFolderVolumes(paths: readonly string[], { records, service
 /**
  * The volume of a removed stack that has the current files of a folder. Undefined if there is none, or several.
  * @param directory where the project's node has had the folder, if that is known.
- * @param copies those of {@link formerFolderVolumes}. Undefined if the leader is too old to list them.
+ * @param copies those of {@link formerFolderVolumes}. Undefined if the leader is stock.
  */
 export function formerFolderVolume(
   { path, directory }: { readonly path: string; readonly directory: string | undefined },

@@ -101,7 +101,7 @@ describe('groups', () => {
     expect([groups, remarks.obstacles]).toEqual(['a a -', []]);
   });
 
-  it('change nothing in a project of an earlier release, and say what helps', () => {
+  it('change nothing in a stack without the Compose defaults, and say what helps', () => {
     const services = { a: PROXY, b: { ...ROUTED, ...mounts('x'), expose: ['80'] }, c: mounts('x') };
     const { groups, file, remarks } = translated(
       services,

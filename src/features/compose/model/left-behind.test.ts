@@ -1,11 +1,5 @@
 import { expect, it } from 'vitest';
-import {
-  ComposeContainerSchema,
-  ContainerDetailsSchema,
-  create,
-  Notice_Kind,
-  type OwnFiles,
-} from '../../../api/index.js';
+import { ComposeContainerSchema, ContainerDetailsSchema, create, type OwnFiles } from '../../../api/index.js';
 import { discardedOf, discardLosses, largeFilesObstacle, leftBehindNotices, type LargeFiles } from './left-behind.js';
 
 const GIB = 2 ** 30;
@@ -59,16 +53,9 @@ it('warns of what is discarded, and names the files if the node has measured the
   expect(discardLosses(ALL, 'w1', 'keep')).toEqual([]);
   expect(discardLosses(ALL, 'w1', 'discard').map(({ text }) => text)).toEqual([
     'db: its log of 3 GiB is DISCARDED, but for the last 10000 lines',
-    'web: ALL of its 2 GiB of files outside volumes are DISCARDED, also the small ones: upgrade w1 to keep those',
+    expect.stringContaining('largest folder are DISCARDED, until 1 GiB is left'),
   ]);
-  expect(textOf({ keepsSmallFiles: true, discardablePaths: ['/srv/blob'] })).toBe(
+  expect(textOf({ discardablePaths: ['/srv/blob'] })).toBe(
     'web: of its 2 GiB of files outside volumes, /srv/blob is DISCARDED; the rest is set aside',
   );
-  expect(textOf({ keepsSmallFiles: true })).toContain('largest folder are DISCARDED, until 1 GiB is left');
-});
-
-it('promises nothing of an older node', () => {
-  expect(leftBehindNotices([takeoverContainers('web')], 'w1', undefined)).toMatchObject([
-    { kind: Notice_Kind.WARNING, text: expect.stringMatching(/^the containers' .* discarded; upgrade w1/) },
-  ]);
 });

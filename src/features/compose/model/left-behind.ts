@@ -68,10 +68,7 @@ export function leftBehindNotices(
   hostname: string,
   choice: LargeFiles,
 ): readonly Notice[] {
-  const isOlderNode = all.some(({ details }) => details.ownFiles === undefined);
-  const heading = isOlderNode
-    ? `the containers' logs and files outside volumes are discarded; upgrade ${hostname} first to keep them`
-    : `the containers' logs and files outside volumes are set aside on ${hostname}, in volumes CONTAINER.swarmkit-old-TIME`;
+  const heading = `the containers' logs and files outside volumes are set aside on ${hostname}, in volumes CONTAINER.swarmkit-old-TIME`;
   const open = largeFilesObstacle(all, choice);
   const lines = [
     heading,
@@ -79,10 +76,7 @@ export function leftBehindNotices(
     ...(open === undefined ? [] : [`you have to choose, because ${open}`]),
   ];
   const text = lines.map(oneLine).join('\n  ');
-  return [
-    isOlderNode ? warningNotice(text) : plainNotice(text),
-    ...(open === undefined ? spaceWarning(all, hostname, choice) : []),
-  ];
+  return [plainNotice(text), ...(open === undefined ? spaceWarning(all, hostname, choice) : [])];
 }
 
 function linesOf({ container: { name }, details, namedService }: RemovedContainer): string[] {
@@ -114,16 +108,15 @@ export function discardLosses(all: readonly RemovedContainer[], hostname: string
       `${name}: its log of ${sizeText(bytes)} is DISCARDED, but for the last ${LAST_LOG_LINES} lines`;
     return [
       ...(hasLargeFiles(ownFiles)
-        ? [loss({ text: `${name}: ${discardedFilesText(ownFiles, hostname)}`, paths: ownFiles.discardablePaths })]
+        ? [loss({ text: `${name}: ${discardedFilesText(ownFiles)}`, paths: ownFiles.discardablePaths })]
         : []),
       ...(hasLargeLog(ownFiles) ? [loss({ text: log(ownFiles.logBytes), paths: [LOG_FILE] })] : []),
     ];
   });
 }
 
-function discardedFilesText({ filesBytes, keepsSmallFiles, discardablePaths }: OwnFiles, hostname: string): string {
+function discardedFilesText({ filesBytes, discardablePaths }: OwnFiles): string {
   const files = `its ${sizeText(filesBytes)} of files outside volumes`;
-  if (!keepsSmallFiles) return `ALL of ${files} are DISCARDED, also the small ones: upgrade ${hostname} to keep those`;
   const named = `${listOf(discardablePaths, NAMED_PATHS_MAX)} ${discardablePaths.length === 1 ? 'is' : 'are'} DISCARDED`;
   const unnamed = `caches and then the largest files of the largest folder are DISCARDED, until ${sizeText(LARGE_BYTES)} is left`;
   return `of ${files}, ${discardablePaths.length > 0 ? named : unnamed}; the rest is set aside`;

@@ -1,10 +1,9 @@
 import type { DataCopy, EngineVolume, NodeInventory } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { SINCE_0_15 } from '../../../specs/abilities.js';
 import { mayRunOn } from '../../../specs/constraints.js';
 import { isPerSlot, VolumeUsers } from '../../data/model/index.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
-import { hasComposeDefaults, managersHave } from './defaults.js';
+import { hasComposeDefaults, managersRunSwarmd } from './defaults.js';
 import {
   isConstrained,
   pinnedNodeOf,
@@ -116,8 +115,8 @@ export function volumesToClaim(
     const { key, name, users, kind } = volume;
     const [nodeId, ...others] = candidatesFor(volume, deployTarget, facts.holders);
     const hasSeveralCopies = kind === 'spread' && users.some(({ service }) => replicasOf(service) > 1);
-    // Only this release can take a claim back when the service needs a copy on each node.
-    const mayClaim = facts.isAdmin && (kind !== 'spread' || managersHave(SINCE_0_15, deployTarget));
+    // A stock leader cannot take a claim back when the service needs a copy on each node.
+    const mayClaim = facts.isAdmin && (kind !== 'spread' || managersRunSwarmd(deployTarget));
     if (nodeId === undefined) {
       noteUnreachable(volume, facts.holders, remarks);
       if (kind !== 'single') continue;
@@ -261,7 +260,7 @@ export function checkExpected(
 
 /**
  * Whether a new volume that several services share must be assigned to the manager in use. That is needed only for
- * services without the Compose defaults, as under older managers, because no group label keeps them on one node. If the
+ * services without the Compose defaults, as beside a stock manager, because no group label keeps them on one node. If the
  * first task chose the volume's node, another service that is pinned elsewhere could not run.
  */
 function needsThisNode(

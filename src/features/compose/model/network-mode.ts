@@ -5,8 +5,8 @@ import { isGlobal, isJob, type Named, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
- * A constraint that keeps tasks on nodes whose release supports `network_mode`. An older leader does not know the label
- * for the mode, but obeys this constraint.
+ * A constraint that keeps tasks on nodes that support `network_mode`. A stock leader does not know the label for the
+ * mode, but obeys this constraint.
  */
 const KNOWS_MODES = abilityConstraint('compose');
 

@@ -86,7 +86,7 @@ function optionsOf({ driver, driver_opts = {} }: Network, key: string, remarks: 
 
 /**
  * Returns the network's `ipam` without its IPv6 subnets, if `enable_ipv6` is set. Without that key the subnets stay,
- * because earlier releases created the network with them, and an existing network cannot be changed.
+ * because `docker stack deploy` creates the network with them, and an existing network cannot be changed.
  */
 function withoutIpv6({ ipam, enable_ipv6 }: Network): Network['ipam'] {
   if (enable_ipv6 !== true || ipam?.config === undefined) return ipam;

@@ -93,7 +93,7 @@ function stateInCheckout({ bind, source, isReadOnly }: KeptMount, paths: Checkou
   if (isOnServer || !hasFilesAt(source, paths)) return 'none';
   const digest = digestInCheckout(source, paths);
   if (digest === bind.nodeDigest) return 'none';
-  // Releases up to 0.14.0 have recorded no digests.
+  // A record may lack both digests.
   const isComparable = digest !== undefined && bind.nodeDigest + bind.checkoutDigest !== '';
   if (!isComparable || digest === bind.checkoutDigest) return 'other';
   // An untracked writable file, such as a database, changes whenever the project runs on this machine.

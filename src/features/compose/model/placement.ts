@@ -51,7 +51,7 @@ export interface DeployTarget {
   /** The names of all networks of the swarm. */
   readonly networkNames?: ReadonlySet<string>;
   /**
-   * Whether `--new-defaults` was given, so that services which an earlier release has deployed get the current Compose
+   * Whether `--new-defaults` was given, so that deployed services get the current Compose
    * defaults. Without the flag, they keep their form, so that their tasks are not replaced.
    */
   readonly wantsNewDefaults?: boolean;
@@ -91,8 +91,7 @@ export type TasksOf = (namedService: NamedService) => readonly Task[];
 const COMMON_PATHS = ['/etc/localtime', '/etc/timezone', '/etc/ssl/certs', '/usr/share/zoneinfo', '/lib/modules'];
 
 /**
- * A constraint that keeps tasks on nodes which can receive an image without a registry. Stock Docker and older releases
- * cannot.
+ * A constraint that keeps tasks on nodes which can receive an image without a registry. Stock Docker cannot.
  */
 const TAKES_IMAGES = abilityConstraint(CONTAINERS_ABILITY);
 

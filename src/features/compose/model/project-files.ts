@@ -1,12 +1,11 @@
 import { posix, relative } from 'node:path';
 import { Mount_Type } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
-import { SINCE_0_11, SINCE_0_12 } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
-import { managersHave } from './defaults.js';
+import { managersRunSwarmd } from './defaults.js';
 import { hostPathsOf, localVolumesOf } from './mounts.js';
 import {
   deployedContainer,
@@ -72,7 +71,7 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
         const source = keyOfFile(project.name, relative(deployTarget.directory, path));
         const labels = { [TRACKED_LABEL]: String(checkout.isTracked(root, file.path)) };
         const config = { name: `${project.name}_${source}`, file: checkout.readable(path) };
-        configs[source] = managersHave(SINCE_0_12, deployTarget) ? { ...config, labels } : config;
+        configs[source] = managersRunSwarmd(deployTarget) ? { ...config, labels } : config;
         uses.push({ source, target: posix.join(target, file.path), ...permissionsOf(file) });
       }
       checkout.send(
@@ -132,14 +131,14 @@ function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Rema
 
 /**
  * Whether a bind mount is read-only, and small enough to become configs. A config cannot be empty, so empty files would
- * be lost. A folder with an empty file therefore fits only if it is deployed as configs already, or if the managers are
- * too old to make it a volume.
+ * be lost. A folder with an empty file therefore fits only if it is deployed as configs already, or if a stock manager
+ * prevents a volume.
  */
 export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checkout: Checkout): boolean {
   const { read_only, source = '' } = bind.mount;
   const files = read_only === true ? (checkout.filesAt(source, FOLDER_FILES_MAX) ?? []) : [];
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
-  const mayLeaveOut = isDeployedAsConfigs(bind, deployTarget) || !managersHave(SINCE_0_11, deployTarget);
+  const mayLeaveOut = isDeployedAsConfigs(bind, deployTarget) || !managersRunSwarmd(deployTarget);
   const fits = ({ isPlain, size, path }: FoundFile): boolean =>
     isPlain && size <= FILE_BYTES_MAX && (size > 0 || mayLeaveOut || PLACEHOLDER.test(path));
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);

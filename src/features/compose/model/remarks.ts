@@ -33,7 +33,6 @@ export type NoteKind =
   | 'missing-files'
   | 'network-setting'
   | 'node-files'
-  | 'older-node'
   | 'one-address'
   | 'optional-dependency'
   | 'other-directory'

@@ -9,8 +9,8 @@ import { textsOf, Values } from './values.js';
 
 /**
  * Makes the specs of the networks, secrets, configs and services of a stack file. Each is one item of the stack.
- * Default values and the order of lists are those of `docker stack deploy`. Earlier releases deployed through that
- * command, and any difference from their specs would replace tasks.
+ * Default values and the order of lists are those of `docker stack deploy`. A stack may come from that
+ * command, and any difference from its specs would replace tasks.
  */
 export function stackItems(given: StackFile, facts: StackFacts, remarks: Remarks): readonly StackItem[] {
   const scope = scopeOf(given, facts);

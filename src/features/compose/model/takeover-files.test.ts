@@ -28,7 +28,7 @@ describe('a takeover', () => {
     ['one more', ['compose.yaml'], ['compose.yaml', 'swarm.yaml']],
     ['other usual names', ['docker-compose.yml', 'compose.override.yml'], ['compose.yaml', 'compose.override.yaml']],
     ['a copy of a file from elsewhere', ['compose.yaml', '/etc/app/prod.yaml'], ['compose.yaml', 'prod.yaml']],
-    ['any, if an older node tells of none', [], ['compose.yaml']],
+    ['any, if the containers name none', [], ['compose.yaml']],
   ])('may read %s', (_, used, read) => {
     expect(checked(used, checkout(read))).toMatchObject({ obstacles: [], noted: [] });
   });

@@ -141,8 +141,7 @@ function translatePayload(payload: Payload): object {
 }
 
 /**
- * A constraint that keeps tasks with hooks on nodes whose release runs hooks. An older leader does not know hooks, but
- * obeys this constraint.
+ * A constraint that keeps tasks with hooks on nodes that run hooks. A stock leader does not know hooks, but obeys it.
  */
 const KNOWS_HOOKS = abilityConstraint(HOOKS_ABILITY);
 
@@ -172,8 +171,7 @@ export function createsSource(namedService: NamedService, mount: Mount, deployTa
   if (mount['x-on-node'] === true || isWithin(source, deployTarget.directory)) return false;
   const earlier = deployedContainer(namedService, deployTarget)?.mounts.find((one) => one.source === source);
   if (earlier?.bindOptions?.createmountpoint === true) return true;
-  // The directory `/` always exists. It gets no bind options, because stock Docker and older releases cannot mount it
-  // with them.
+  // The directory `/` always exists. It gets no bind options, because stock Docker cannot mount it with them.
   if (source === '/') return false;
   if (earlier !== undefined && !hasComposeDefaults(namedService, deployTarget)) return false;
   const hasOneNode = pinnedNodeOf(namedService, deployTarget) !== undefined || namesItsNode(namedService);

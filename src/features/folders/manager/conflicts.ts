@@ -11,7 +11,7 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { errorText, refusal, within } from '../../../base/index.js';
-import { SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
@@ -66,7 +66,7 @@ function foldersToAsk(tx: ReadTransaction, stack: string): readonly FolderConfli
     const places = home === undefined ? services.flatMap(({ id }) => tx.find('task', by.service(id))) : [home];
     return [...new Set(places.map(({ nodeId }) => nodeId))]
       .flatMap((id) => tx.get('node', id) ?? [])
-      .filter((node) => hasAbility(node, SINCE_0_12))
+      .filter(runsSwarmd)
       .filter(({ status }) => home !== undefined || status?.state !== NodeStatus_State.DOWN)
       .map(({ id, description }) =>
         create(FolderConflictsSchema, {

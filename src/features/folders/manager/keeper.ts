@@ -9,7 +9,7 @@ import {
 } from '../../../api/index.js';
 import { errorText, RetryByKey, runTogether, within, type Component } from '../../../base/index.js';
 import { openTask, tunnelEnd } from '../../../rpc/index.js';
-import { SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, runReconciler, type ReadTransaction, type Reconciler } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
@@ -97,5 +97,5 @@ function runningWith(
 
 function canRenew(tx: ReadTransaction, task: Task | undefined): boolean {
   if (task === undefined || !isRunnable(task) || taskState(task) !== TaskState.RUNNING) return false;
-  return hasAbility(tx.get('node', task.nodeId) ?? {}, SINCE_0_12);
+  return runsSwarmd(tx.get('node', task.nodeId) ?? {});
 }

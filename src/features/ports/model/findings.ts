@@ -18,8 +18,8 @@ export function clientIpFindings(tx: ReadTransaction, nowMs: number): readonly F
       code: 'client-ip-lost',
       subject: '',
       what: `${listOf(services.map(nameOf))} cannot see the addresses of clients that connect through ${names}`,
-      why: 'stock Docker and older releases of swarmd replace the address with their own',
-      ...remedy('send clients to the other nodes, or run this release of swarmd there'),
+      why: 'stock Docker replaces the address with its own',
+      ...remedy('send clients to the other nodes, or run swarmd there'),
       sinceMs: nowMs,
     },
   ];
