@@ -7,7 +7,7 @@ import { bindsOf, containersOfStack, knownFolders, type FolderFacts } from '../m
 import { folderSettingsOf } from '../model/folder-settings.js';
 import { withFolders, type BoundFolder, type WithFolders } from '../model/folders.js';
 import { formerFolderVolumes } from '../model/former-names.js';
-import { withLinkedNames } from '../model/linked-folders.js';
+import { checkLinkedFolders } from '../model/linked-folders.js';
 import type { EngineInventory } from '../model/local-data.js';
 import { hostPathsOf } from '../model/mounts.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
@@ -40,8 +40,8 @@ export async function readFolders(
     paths.some((path) => !isWithin(path, deployTarget.directory));
   const relativePaths = isUnclear ? await compose.relativePaths(project) : new Map<string, string>();
   const where = { directory: deployTarget.directory, home: machine.environment['HOME'] ?? '/' };
-  const written = { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, remarks) };
-  const facts = { ...written, settings: withLinkedNames(project, written, remarks) };
+  const facts = { ...where, deployTarget, relativePaths, settings: folderSettingsOf(project, where, remarks) };
+  checkLinkedFolders(project, facts, remarks);
   if (deployTarget.isPreview === true && engine !== undefined && deps.manager.context === undefined)
     checkFoldersUnused(bindsOf(project, facts), engine, remarks);
   const checkout = await openCheckout(connection, project, { ...facts, disk: docker });

@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { parse } from 'yaml';
 import {
   create,
   CopyStanding,
@@ -25,7 +26,7 @@ import { Checkout } from './checkout.js';
 import type { FolderFacts } from './folder-roots.js';
 import { folderSettingsOf } from './folder-settings.js';
 import { withFolders } from './folders.js';
-import { withLinkedNames } from './linked-folders.js';
+import { checkLinkedFolders } from './linked-folders.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
 import { isLasting, Remarks } from './remarks.js';
@@ -91,7 +92,7 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
     relativePaths: new Map([[`${base}/media`, '../media']]),
     settings: folderSettingsOf(written, where, remarks),
   };
-  facts.settings = withLinkedNames(written, facts, remarks);
+  checkLinkedFolders(written, facts, remarks);
   const { project, bound } = withFolders(
     written,
     { ...facts, formerCopies, engine: { volumes: [], containers: [], ...engine } },
@@ -349,21 +350,37 @@ describe('a volume that is named after a path through a symbolic link', () => {
   const namesIn = ({ project }: { readonly project: Project }) =>
     project.services['app']?.volumes?.map(({ source = '' }) => project.volumes?.[source]?.name);
 
+  /** Deploys again after the refusal, with what that has said to write. */
+  function triedAsTold(trial: Trial) {
+    const [, advice = ''] = /to keep them, write "(.*?)"; to leave/.exec(tried(trial).obstacles) ?? [];
+    const result = tried({ ...trial, settings: (parse(advice) as Named<unknown>)['x-swarmkit-folders'] });
+    expect(result.obstacles).toBe('');
+    return result;
+  }
+
   it.each([
     ['./data:/0', '../../../code/shop/data'],
     ['./var/db:/0', '../../current/var/db'],
     ['./data:/elsewhere', '../../current/data'],
     ['.:/0', '../../current'],
     ['../media:/0', '../../media'],
-  ])('stays the volume of %s', (mount, path) => {
+  ])('is refused for %s, until the file names it', (mount, path) => {
     const volume = volumeOf(path);
-    expect(namesIn(tried({ mounts: { app: [mount] }, deployTarget: deployedWith(volume) }))).toEqual([volume]);
+    expect(namesIn(triedAsTold({ mounts: { app: [mount] }, deployTarget: deployedWith(volume) }))).toEqual([volume]);
   });
 
   it('stays that of a file which this checkout lacks', () => {
     const deployTarget = deployedWith(volumeOf('../../current/app.ini', 'file'));
-    const { shown } = tried({ mounts: { app: ['./app.ini:/0'] }, deployTarget });
+    const { shown } = triedAsTold({ mounts: { app: ['./app.ini:/0'] }, deployTarget });
     expect(shown['app']).toEqual(['file.app.ini app.ini /0']);
+  });
+
+  it('is named together with the others, or left on request', () => {
+    const volumes = ['data', 'my files'].map((path) => volumeOf(`../../current/${path}`));
+    const trial = { mounts: { app: ['./data:/0', './my files:/1'] }, deployTarget: deployedWith(...volumes) };
+    expect(namesIn(triedAsTold(trial))).toEqual(volumes);
+    const left = tried({ ...trial, settings: { './data': { from: 'here' }, './my files': { from: 'here' } } });
+    expect([namesIn(left), left.obstacles]).toEqual([[volumeOf('data'), volumeOf('my files')], '']);
   });
 
   it('is found again after the stack was removed', () => {
@@ -371,7 +388,7 @@ describe('a volume that is named after a path through a symbolic link', () => {
     const records = [
       create(DataRecordSchema, { volume, uses: [{ stack: 'shop', service: 'shop_app', target: '/0' }] }),
     ];
-    expect(namesIn(tried({ mounts: { app: ['./data:/0'] }, deployTarget: { records } }))).toEqual([volume]);
+    expect(namesIn(triedAsTold({ mounts: { app: ['./data:/0'] }, deployTarget: { records } }))).toEqual([volume]);
   });
 
   it('is not confused with a folder that is outside the project, nor does it replace a volume in use', () => {
@@ -379,9 +396,10 @@ describe('a volume that is named after a path through a symbolic link', () => {
       mounts: { app: ['../media:/1', './media:/0'] },
       deployTarget: deployedWith(volumeOf('../media')),
     });
-    expect(namesIn(outer)).toEqual([volumeOf('../media'), volumeOf('media')]);
+    expect([namesIn(outer), outer.obstacles]).toEqual([[volumeOf('../media'), volumeOf('media')], '']);
     const both = deployedWith(volumeOf('../../current/data'), volumeOf('data'));
-    expect(namesIn(tried({ mounts: { app: ['./data:/0'] }, deployTarget: both }))).toEqual([volumeOf('data')]);
+    const own = tried({ mounts: { app: ['./data:/0'] }, deployTarget: both });
+    expect([namesIn(own), own.obstacles]).toEqual([[volumeOf('data')], '']);
   });
 });
 

@@ -1,10 +1,8 @@
-// If the shell had reached a project through a symbolic link, earlier releases took its folders for folders outside the
-// project. They named the volume of `./data` after a path such as `../../code/blog/data`. This file finds such volumes,
-// so that the folders keep them, from whichever checkout the stack is deployed.
 import { containerOfSpec, nameOf, stackOf } from '../../../api/index.js';
-import { folderOfVolume, keyOfFolder, writtenPath } from '../../folders/model/folder-names.js';
+import { listOf } from '../../../base/index.js';
+import { folderOfVolume, writtenPath } from '../../folders/model/folder-names.js';
 import { bindsOf, type Bind, type ProjectPaths } from './folder-roots.js';
-import type { FolderSettings } from './folder-settings.js';
+import { HERE, settingsText } from './folder-settings.js';
 import type { DeployTarget } from './placement.js';
 import type { Project } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -12,32 +10,31 @@ import type { Remarks } from './remarks.js';
 /** A mount of a volume by one of the stack's services. */
 type VolumeMount = Readonly<Record<'volume' | 'service' | 'target', string>>;
 
-/** The folders' settings, with a `name` for each folder whose volume is named after a path through a link. */
-export function withLinkedNames(project: Project, paths: ProjectPaths, remarks: Remarks): ProjectPaths['settings'] {
+/**
+ * Refuses to give a folder a new volume while the stack has its files in one that is named after a path outside the
+ * project. A symbolic link may have led there, as `../../code/blog/data` does to `./data`.
+ */
+export function checkLinkedFolders(project: Project, paths: ProjectPaths, remarks: Remarks): void {
   const { name: stack } = project;
   const mounts = mountsOfStack(stack, paths.deployTarget);
-  const hasOwnVolume = ({ path }: Bind): boolean =>
-    (['folder', 'file'] as const).some((kind) =>
-      mounts.some(({ volume }) => volume === `${stack}_${keyOfFolder({ kind, path })}`),
-    );
-  const settings = new Map<string, FolderSettings>(paths.settings);
   const binds = bindsOf(project, paths);
-  const named = new Set([
-    ...[...settings.values()].map(({ name }) => name),
-    ...Object.values(project.volumes ?? {}).map(({ name }) => name),
-  ]);
+  const named = [...paths.settings.values(), ...Object.values(project.volumes ?? {})].map(({ name }) => name);
+  const names = new Map<string, string>();
+  const isUndecided = ({ source, path }: Bind): boolean => {
+    const { name, from } = paths.settings.get(source) ?? {};
+    const hasVolume = mounts.some(({ volume }) => folderOfVolume(stack, volume)?.path === path);
+    return (name ?? from) === undefined && !hasVolume && !names.has(writtenPath(path));
+  };
   for (const [volume, ofVolume] of Map.groupBy(mounts, (mount) => mount.volume)) {
-    const folder = folderOfVolume(stack, volume);
-    if (folder === undefined || folder.kind === 'copy' || !folder.path.startsWith('../') || named.has(volume)) continue;
-    const isStillMounted = binds.some(({ path }) => `${path}/`.startsWith(`${folder.path}/`));
-    if (isStillMounted) continue;
-    const free = binds.filter((bind) => settings.get(bind.source)?.name === undefined && !hasOwnVolume(bind));
-    const bind = bindFor(folder.path, ofVolume, free);
-    if (bind === undefined) continue;
-    settings.set(bind.source, { ...settings.get(bind.source), name: volume });
-    remarks.note('project-files', writtenPath(bind.path), 'its files stay in the volume', { about: volume });
+    const { kind, path = '' } = folderOfVolume(stack, volume) ?? {};
+    const isInUse = named.includes(volume) || binds.some((bind) => `${bind.path}/`.startsWith(`${path}/`));
+    if (kind === 'copy' || !path.startsWith('../') || isInUse) continue;
+    const bind = bindFor(path, ofVolume, binds.filter(isUndecided));
+    if (bind !== undefined) names.set(writtenPath(bind.path), volume);
   }
-  return new Map([...settings].sort(([a], [b]) => b.length - a.length));
+  if (names.size === 0) return;
+  const remedy = `to keep them, write ${settingsText('name', names)}; to leave them, write "from: ${HERE}" instead`;
+  remarks.refuse(listOf([...names.keys()]), `the stack has these files in a volume of another name: ${remedy}`);
 }
 
 /** The mounts of the deployed stack. If it was removed, they are its last mounts, as the data records have them. */
