@@ -45,7 +45,6 @@ import {
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { cutPasswordIn } from './env-files.js';
-import { checkKeysInBuilds } from './keys-in-builds.js';
 
 const LABELS: readonly string[] = [
   BACKUP_LABEL,
@@ -75,10 +74,7 @@ export async function withBackups(
   if (docker.exists(file) && !docker.exists(`${file}/.`)) {
     // Errors are ignored here. If restic.env cannot be read or is too large, that is reported later, when the files of
     // all secrets are read.
-    const read = async (path: string) =>
-      docker.exists(path) ? machine.readFile(path, PAYLOAD_BYTES_LIMITS.secrets).catch(() => undefined) : undefined;
-    await checkKeysInBuilds(project, file, read, remarks);
-    const bytes = isWanted && (await read(file));
+    const bytes = isWanted && (await machine.readFile(file, PAYLOAD_BYTES_LIMITS.secrets).catch(() => undefined));
     const cut = bytes ? cutPasswordIn(bytes) : undefined;
     if (cut !== undefined) remarks.note('misread-file', SECRET_FILE, cut);
     return withBackupJobs(project, { name: `${project.name}_${SECRET_KEY}`, file }, remarks, tasksOf);

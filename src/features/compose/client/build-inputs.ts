@@ -117,6 +117,11 @@ export class BuildInputs {
     return async (built) => (onlyBase === undefined || isBuiltOn(built, await onlyBase) ? parts : undefined);
   }
 
+  /** Whether all that a service's build reads is known. It waits until the base images are identified. */
+  async areKnown(name: string): Promise<boolean> {
+    return (await (await this.#readInputs(name, []))?.parts) !== undefined;
+  }
+
   /** Why a service's inputs cannot be known, to follow the word "because". Undefined if they can. */
   whyUnknown(name: string): string | undefined {
     return this.#whyUnknown.get(name);
@@ -153,11 +158,13 @@ export class BuildInputs {
     const { context: directory = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
     if (!isAbsolute(directory)) return unknown('its context is not on this machine');
     const path = resolve(directory, build.dockerfile ?? 'Dockerfile');
-    const list = await readIgnoreList(directory, inline === undefined ? path : undefined, (one) => this.#read(one));
+    const list = await readIgnoreList(directory, inline === undefined ? path : undefined, (one) =>
+      readBuildFile(this.#deps, one),
+    );
     if (list.problem !== undefined) throw refusal(`services.${name}.build: ${list.problem}`);
     const obstacle = this.#obstacleOf(build);
     if (obstacle !== undefined) return unknown(obstacle);
-    const dockerfile = inline ?? new TextDecoder().decode(await this.#read(path));
+    const dockerfile = inline ?? new TextDecoder().decode(await readBuildFile(this.#deps, path));
     const inputs = dockerfileInputs(dockerfile, build);
     if ('unknown' in inputs) return unknown(inputs.unknown);
     const ignoreList = list.text;
@@ -210,17 +217,10 @@ export class BuildInputs {
     return { parts, onlyBase };
   }
 
-  /** The legacy builder reads Dockerfiles and `.dockerignore` differently from BuildKit. */
   #obstacleOf(build: Build): string | undefined {
-    if (/^(0|f|false)$/i.test(this.#deps.machine.environment['DOCKER_BUILDKIT'] ?? '')) return 'DOCKER_BUILDKIT is off';
+    if (usesLegacyBuilder(this.#deps)) return 'DOCKER_BUILDKIT is off';
     const other = Object.keys(build).find((key) => !HASHED_KEYS.includes(key) && !UNHASHED_KEYS.includes(key));
     return other === undefined ? undefined : `its build section has "${other}", whose changes swarmctl cannot detect`;
-  }
-
-  /** A file that cannot be read counts as missing. A missing list of ignored files only makes the hash cover more. */
-  async #read(path: string): Promise<Uint8Array | undefined> {
-    const { docker, machine } = this.#deps;
-    return docker.exists(path) ? machine.readFile(path, TEXT_BYTES_MAX).catch(() => undefined) : undefined;
   }
 
   /**
@@ -282,6 +282,19 @@ export class BuildInputs {
     if (code !== 0 || keywords.size !== 1 || !keywords.has('FROM')) return undefined;
     return findImage(engine, name, connection.signal);
   }
+}
+
+/** The legacy builder reads Dockerfiles and `.dockerignore` differently from BuildKit. */
+export function usesLegacyBuilder({ machine }: Pick<ProjectDeps, 'machine'>): boolean {
+  return /^(0|f|false)$/i.test(machine.environment['DOCKER_BUILDKIT'] ?? '');
+}
+
+/** Reads a Dockerfile or an ignore list. Undefined only if there is no such file. */
+export async function readBuildFile(
+  { docker, machine }: Pick<ProjectDeps, 'docker' | 'machine'>,
+  path: string,
+): Promise<Uint8Array | undefined> {
+  return docker.exists(path) ? machine.readFile(path, TEXT_BYTES_MAX) : undefined;
 }
 
 /** Combines digests into one. Undefined if any of them is unknown. */

@@ -48,7 +48,15 @@ import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
-import { buildImages, deliverableOf, deliverImages, namesOf, pushNotes, unbuiltImages } from './images.js';
+import {
+  buildImages,
+  deliverableOf,
+  deliverImages,
+  namesOf,
+  pushNotes,
+  refuseKeysInBuilds,
+  unbuiltImages,
+} from './images.js';
 import { machineLogins } from './machine-logins.js';
 import { claimsByNode } from './node-data.js';
 import { prepare, refuseObstacles, type Prepared } from './prepare.js';
@@ -283,6 +291,7 @@ async function showOnly(deps: ProjectDeps, prepared: TranslatedProject, review: 
   if (prepared.flags.print === true) {
     return report({ kind: 'stack-file', text: stackText(prepared.file, images), messages: printNotes(prepared.file) });
   }
+  await refuseKeysInBuilds(deps, prepared);
   const finder = new ImageFinder(deps, prepared, { built: images, isPlan: true });
   const file = withInputLabels({ ...prepared, file: withImages(prepared.file, images) }, new Map());
   const { planned, items, messages } = await plan(deps, { ...prepared, file }, finder);

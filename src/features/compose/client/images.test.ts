@@ -30,6 +30,7 @@ let registry: Map<string, string | Code>;
 /** What the next build yields, and what a build of only its `FROM` does. */
 let result: ImageInspect;
 let base: ImageInspect;
+let baseSteps: string;
 /** The one file of the context /app. */
 let source: string;
 let duringBuild: () => void;
@@ -72,6 +73,7 @@ function docker([command = '', ...args]: readonly string[], input: string | unde
   if (command === 'tag') images.set(second, [...images.values()].find(({ Id }) => Id === first) as ImageInspect);
   if (command === 'rmi') for (const name of args) images.delete(name);
   if (command === 'push') registry.set(first, OLD);
+  if (args.includes('--services')) return Object.keys(services).join('\n');
   if (!args.includes('config')) return command === 'context' ? 'unix:///run/docker.sock' : 'dev';
   const secrets = { key: { name: 'shop_key', content: 'x' } };
   return JSON.stringify({
@@ -103,6 +105,7 @@ beforeEach(async () => {
   isPushDenied = false;
   hasOwnLogin = false;
   base = imageOf('base');
+  baseSteps = '#4 [1/1] FROM base\n';
   source = 'one';
   duringBuild = () => undefined;
   let temporary = '';
@@ -114,7 +117,7 @@ beforeEach(async () => {
       return {
         code: 0,
         out: docker(args, options.input, temporary),
-        err: args[0] === 'buildx' ? '#4 [1/1] FROM base\n' : '',
+        err: args[0] === 'buildx' ? baseSteps : '',
       };
     },
     temporaryFile: (text) => {
@@ -124,7 +127,8 @@ beforeEach(async () => {
     exists: (path) => files.includes(path),
     treeAt: (path) => {
       const file = { ...emptyEntry('main', 'file'), size: source.length, read: () => Buffer.from(source) };
-      return path === '/app' ? [emptyEntry('', 'folder'), file] : [];
+      const keys = files.includes('/app/restic.env') ? [emptyEntry('restic.env', 'file')] : [];
+      return path === '/app' ? [emptyEntry('', 'folder'), file, ...keys] : [];
     },
     trackedIn: () => undefined,
     ignoredIn: () => new Set(),
@@ -232,6 +236,36 @@ describe('the programs of a changed deployment', () => {
   it('identify a base image before the build if the result will not show it', async () => {
     const steps = await stepsFor('FROM base\nCOPY . /\nFROM scratch\nCOPY --from=0 / /');
     expect(steps.slice(2, 4)).toEqual([['buildx'], ['compose build']]);
+  });
+});
+
+describe("a build beside the backups' keys", () => {
+  const refused = { code: 1, err: expect.stringContaining('add the line restic.env at the end of /app/.dockerignore') };
+  const copying = (path: string) => ({ build: { context: '/app', dockerfile_inline: `FROM base\nCOPY ${path} /` } });
+  beforeEach(() => void (files = ['/app/restic.env']));
+
+  it.each(['--yes', '--plan', '--yes --preview 1h'])('is refused before it starts, with %s', async (flags) => {
+    services = { web: copying('.') };
+    expect([await deploy(flags), count('build')]).toMatchObject([refused, 0]);
+  });
+
+  it('is refused for a one-off command of a service that is not deployed', async () => {
+    services = { web: { image: 'web' } };
+    await deploy();
+    services = { ...services, tool: copying('.') };
+    expect([await world.run('stack run shop tool true'), count('build')]).toMatchObject([refused, 0]);
+  });
+
+  it('does not hold up other services', async () => {
+    services = { web: { image: 'web' }, tool: copying('.') };
+    expect(await deploy('web --yes --detach')).toMatchObject({ code: 0 });
+  });
+
+  it('may leave them unread, unless its base image has ONBUILD', async () => {
+    services = { web: copying('main') };
+    expect(await deploy()).toMatchObject({ code: 0 });
+    baseSteps += '#5 [2/2] ONBUILD COPY . /\n';
+    expect(await deploy('--yes --detach --take-over')).toMatchObject(refused);
   });
 });
 

@@ -25,13 +25,15 @@ import { managersRunSwarmd } from '../model/defaults.js';
 import { imageCausesOf, type InputParts } from '../model/input-parts.js';
 import { deployedAs, deployedImage, type DeployTarget } from '../model/placement.js';
 import type { NamedService } from '../model/project.js';
-import { BuildInputs, combinedDigest, type PendingInputs } from './build-inputs.js';
+import { Remarks } from '../model/remarks.js';
+import { BuildInputs, combinedDigest, readBuildFile, usesLegacyBuilder, type PendingInputs } from './build-inputs.js';
 import type { BuildFlags, ProjectDeps } from './compose-cli.js';
 import { contentTag, settingsDigest, type WholeImage } from './content-name.js';
 import { dockerCommandError } from './environment-checks.js';
 import type { ImageFinder } from './image-finder.js';
 import { keepTags } from './kept-tags.js';
-import type { Prepared } from './prepare.js';
+import { checkKeysInBuilds } from './keys-in-builds.js';
+import { refuseObstacles, type Prepared } from './prepare.js';
 import { isBuiltFrom, unchangedImage } from './unchanged-image.js';
 
 /** Timeout for removing the temporary tags of a build, which also happens after Ctrl-C. */
@@ -45,18 +47,18 @@ const CLEAN_UP_MS = 20_000;
  */
 export async function buildImages(
   deps: ProjectDeps,
-  { project, deployTarget, file }: Prepared,
+  prepared: Prepared,
   cleanUp: AsyncDisposableStack,
   flags: BuildFlags = {},
 ): Promise<BuiltImages> {
-  const local = localImagesOf(project)
-    .map((one) => ({ ...one, users: one.users.filter(({ name }) => name in file.services) }))
-    .filter(({ users }) => users.length > 0);
+  const { project, deployTarget } = prepared;
+  const local = neededImages(prepared);
   const builders = local.flatMap(({ builder }) => builder ?? []);
   const runId = newId(deps.machine.files.random);
   const own = runImagesOf(project, runId);
   const inputs = new BuildInputs(deps, project, runId, flags);
   try {
+    await refuseKeysInBuilds(deps, prepared, inputs);
     const isTakeover = deployTarget.takeoverContainers !== undefined;
     await using _ = isTakeover ? await keepTags(deps, project, runId) : undefined;
     const digests = new Map<string | undefined, PendingInputs>();
@@ -91,6 +93,32 @@ export async function buildImages(
     const removal = inputs.temporaryImages().then((bases) => removeNames(deps, [...runImages, ...bases]));
     cleanUp.defer(() => removal);
   }
+}
+
+/** The images of this machine that the deployment needs, each with those of its users that it changes. */
+function neededImages({ project, file }: Prepared): readonly LocalImage[] {
+  return localImagesOf(project)
+    .map((one) => ({ ...one, users: one.users.filter(({ name }) => name in file.services) }))
+    .filter(({ users }) => users.length > 0);
+}
+
+/**
+ * Refuses the deployment if one of its builds may get the keys of the backups.
+ * @param inputs identifies base images. A plan has none, because it builds nothing.
+ */
+export async function refuseKeysInBuilds(deps: ProjectDeps, prepared: Prepared, inputs?: BuildInputs): Promise<void> {
+  const { project } = prepared;
+  const remarks = new Remarks();
+  const services = neededImages(prepared).flatMap(({ builder }) => builder ?? []);
+  const builder = {
+    disk: deps.docker,
+    directory: deps.compose.invocation.directory,
+    read: (path: string) => readBuildFile(deps, path),
+    isLegacy: usesLegacyBuilder(deps),
+    mayReadMore: async (name: string) => (await inputs?.areKnown(name)) === false,
+  };
+  await checkKeysInBuilds(project, services, builder, remarks);
+  await refuseObstacles(deps, project.name, remarks);
 }
 
 interface BuildResult {
@@ -266,15 +294,13 @@ async function wholeImage(
  * The image names for `--plan` and `--print`, which build nothing. A service keeps the name of its deployed image, or
  * else gets the tag `unbuilt`.
  */
-export function unbuiltImages({ project, deployTarget, file }: Prepared): Images {
+export function unbuiltImages(prepared: Prepared): Images {
   return new Map(
-    localImagesOf(project).flatMap(({ repository, users }) =>
-      users
-        .filter(({ name }) => name in file.services)
-        .map((user) => {
-          const deployed = deployedImage(user, deployTarget);
-          return [user.name, deployed.startsWith(`${repository}:`) ? deployed : `${repository}:unbuilt`] as const;
-        }),
+    neededImages(prepared).flatMap(({ repository, users }) =>
+      users.map((user) => {
+        const deployed = deployedImage(user, prepared.deployTarget);
+        return [user.name, deployed.startsWith(`${repository}:`) ? deployed : `${repository}:unbuilt`] as const;
+      }),
     ),
   );
 }

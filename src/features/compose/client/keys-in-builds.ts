@@ -1,51 +1,151 @@
-import { relative, resolve } from 'node:path';
-import { isWithin } from '../../../base/index.js';
-import { SECRET_FILE } from '../../backups/model/index.js';
-import { covers, isIgnored, readIgnoreList } from '../model/ignore-list.js';
+// Whoever can read an image with the keys of the backups can read and destroy them, so no build may get such a file.
+import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { unlessWrong } from '../../../api/index.js';
+import { decodeText, isWithin } from '../../../base/index.js';
+import { RECOVERY_FILE_BYTES_MAX, SECRET_FILE } from '../../backups/model/index.js';
+import { plainName } from '../../images/model/image-names.js';
+import { hasGeneratedKey } from '../../operator/manager/backup-key.js';
+import { offeredFiles } from '../model/build-context.js';
+import { dockerfileInputs, WHOLE_CONTEXT } from '../model/dockerfile.js';
+import { readIgnoreList, type IgnoreList } from '../model/ignore-list.js';
+import { patternFor } from '../model/path-pattern.js';
+import type { LocalFile, ProjectDisk } from '../model/project-disk.js';
 import type { Project } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
+import { swarmName } from '../model/swarm-names.js';
 
-/** Reads a file of this machine. Returns undefined if there is no such file. */
-export type ReadFile = (path: string) => Promise<Uint8Array | undefined>;
+/** Folders with very many files, and none that the user has written. They are not searched. */
+const FOREIGN_FOLDER = /(^|\/)(node_modules|\.git)(\/|$)/;
+
+/** The names of files that only show what an env file looks like. */
+const SAMPLE_NAME = /(^|[._-])(example|sample|template|tmpl|dist)($|[._-])/i;
+
+const ENV_LINE = /^\s*(#|$|(export\s+)?\w+\s*=)/;
+const PASSWORD_LINE = /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*['"]?[^\s'"]/;
+
+/** The machine that builds. */
+export interface Builder {
+  readonly disk: Pick<ProjectDisk, 'treeAt' | 'realPath' | 'trackedIn'>;
+  /** The project's folder. */
+  readonly directory: string;
+  /** Returns undefined if there is no such file. */
+  readonly read: (path: string) => Promise<Uint8Array | undefined>;
+  /** Whether it is the legacy builder, which runs every stage and knows no ignore list for one Dockerfile. */
+  readonly isLegacy: boolean;
+  /** Whether a service's build may read more than its Dockerfile says, as by `ONBUILD` in a base image. */
+  readonly mayReadMore: (service: string) => Promise<boolean>;
+}
+
+/** A folder of this machine that a build gets. */
+interface Context {
+  readonly directory: string;
+  readonly list: IgnoreList;
+  readonly sources: readonly string[];
+}
 
 /**
- * Refuses a build that copies restic.env into its image, and notes a build that only has the file in its context.
- * restic.env holds the keys of the backup repository, so whoever can read such an image can destroy the backups.
- * @param file the absolute path of restic.env.
+ * Refuses each of these builds, and of those that they use, unless all files with keys of backups certainly stay out of
+ * it: the ignore list excludes them, or nothing in the build reads them.
  */
 export async function checkKeysInBuilds(
   project: Project,
-  file: string,
-  read: ReadFile,
+  services: readonly string[],
+  builder: Builder,
   remarks: Remarks,
 ): Promise<void> {
-  for (const [name, { build }] of Object.entries(project.services)) {
-    const { context, dockerfile = 'Dockerfile', dockerfile_inline: inline } = build ?? {};
-    if (context === undefined || !isWithin(file, context)) continue;
-    const path = relative(context, file);
-    const recipe = resolve(context, dockerfile);
-    const list = await readIgnoreList(context, inline === undefined ? recipe : undefined, read);
-    if (isIgnored(path, list.text)) continue;
-    const key = `services.${name}.build`;
-    const remedy = list.problem ?? `add the line ${path} to ${list.path}`;
-    if (sourcesIn(inline ?? new TextDecoder().decode(await read(recipe))).some((source) => covers(source, path))) {
-      remarks.refuse(key, `it would copy ${SECRET_FILE} into the image, with the keys of your backups: ${remedy}`);
-    } else {
-      remarks.note('private-file', key, `its context holds ${SECRET_FILE}, with the keys of your backups`, { remedy });
+  const known = knownKeyFiles(project, builder);
+  for (const name of withUsedBuilds(project, services)) {
+    for (const context of await contextsOf(project, name, builder)) {
+      for (const { path, isRead } of keysIn(context, known, builder)) {
+        if (!isRead && !(await builder.mayReadMore(name))) continue;
+        const remedy = context.list.problem ?? `add the line ${patternFor(path)} at the end of ${context.list.path}`;
+        const text = `it may copy ${path} into the image, with the keys of your backups: ${remedy}`;
+        remarks.refuse(`services.${name}.build`, text);
+      }
     }
   }
 }
 
-/** The source patterns of the Dockerfile's `COPY` and `ADD` instructions that read from the build context. */
-function sourcesIn(dockerfile: string): readonly string[] {
-  const instructions = dockerfile.replaceAll(/\\[ \t]*\r?\n/g, ' ').match(/^\s*(COPY|ADD)\s.*/gim) ?? [];
-  return instructions
-    .filter((line) => !/--(from|exclude)=/.test(line))
-    .flatMap((line) =>
-      line
-        .replaceAll(/\["|"\s*\]|"\s*,\s*"/g, ' ')
-        .trim()
-        .split(/\s+/)
-        .slice(1, -1),
+/** The real paths of the project's restic.env, and of the files that its services mount under that name. */
+function knownKeyFiles({ services, secrets }: Project, { disk, directory }: Builder): readonly string[] {
+  const mounted = Object.values(services)
+    .flatMap((service) => service.secrets ?? [])
+    .flatMap(({ source, target = source }) =>
+      basename(target) === SECRET_FILE ? (secrets?.[source]?.file ?? []) : [],
     );
+  return [join(directory, SECRET_FILE), ...mounted].map((path) => disk.realPath?.(path) ?? path);
+}
+
+/** Adds the services that Compose builds too, because a `service:` context names them. */
+function withUsedBuilds(project: Project, services: readonly string[]): ReadonlySet<string> {
+  const all = new Set(services);
+  for (const name of all) {
+    const sources = Object.values(project.services[name]?.build?.additional_contexts ?? {});
+    for (const source of sources)
+      if (source.startsWith('service:')) all.add(swarmName(source.slice('service:'.length)));
+  }
+  return all;
+}
+
+/** The contexts of a build that are on this machine. What an unclear Dockerfile reads counts as the whole of each. */
+async function contextsOf(project: Project, name: string, { read, isLegacy }: Builder): Promise<readonly Context[]> {
+  const { build = {} } = project.services[name] ?? {};
+  const { context = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
+  const isLocal = isAbsolute(context);
+  const path = isLocal && inline === undefined ? resolve(context, build.dockerfile ?? 'Dockerfile') : undefined;
+  const text = path === undefined ? (inline ?? '') : new TextDecoder().decode(await read(path));
+  const parsed = dockerfileInputs(text, build);
+  const inputs = isLegacy || 'unknown' in parsed ? undefined : parsed;
+  const contexts: Context[] = [];
+  if (isLocal) {
+    const list = await readIgnoreList(context, isLegacy ? undefined : path, read);
+    contexts.push({ directory: context, list, sources: inputs?.sources ?? [WHOLE_CONTEXT] });
+  }
+  for (const [key, directory] of Object.entries(named).filter(([, source]) => isAbsolute(source))) {
+    const reads = inputs?.namedReads.filter(({ from }) => contextName(from) === contextName(key));
+    const sources = reads?.map(({ source }) => source) ?? [WHOLE_CONTEXT];
+    contexts.push({ directory, list: await readIgnoreList(directory, undefined, read), sources });
+  }
+  return contexts;
+}
+
+/** A context's name is spelled like an image's, and may end with `::PLATFORM`. */
+function contextName(written: string): string {
+  return plainName(written.replace(/::.*/, '').toLowerCase());
+}
+
+/**
+ * The files of a context that have keys, and that its ignore list may let through. `.git` counts if git tracks such a
+ * file. Where the Dockerfile reads nothing, only the top folders and those on the way to the project are searched.
+ */
+function keysIn(
+  { directory, list, sources }: Context,
+  known: readonly string[],
+  { disk }: Builder,
+): readonly { readonly path: string; readonly isRead: boolean }[] {
+  const root = disk.realPath?.(directory) ?? directory;
+  const isSkipped = (path: string, isRead: boolean): boolean => {
+    const parent = dirname(path);
+    if (known.some((file) => isWithin(file, join(root, parent)))) return false;
+    return FOREIGN_FOLDER.test(parent) || (!isRead && parent.includes('/'));
+  };
+  const hasKeys = (file: LocalFile): boolean => {
+    const path = join(root, file.path);
+    if (file.kind === 'file') return known.includes(path) || isKeyFile(file);
+    const isTracked = (one: string): boolean => isWithin(one, dirname(path)) && (disk.trackedIn(one)?.size ?? 0) > 0;
+    return file.kind === 'folder' && basename(path) === '.git' && known.some(isTracked);
+  };
+  return offeredFiles(disk, { directory, ignoreList: list.text, sources }, isSkipped).filter(hasKeys);
+}
+
+/** Whether a file is a restic.env under any name, a recovery file, or has the key of a backup of the swarm. */
+function isKeyFile(file: LocalFile): boolean {
+  const name = basename(file.path);
+  if (name === SECRET_FILE) return true;
+  if (file.size > RECOVERY_FILE_BYTES_MAX) return false;
+  const text = unlessWrong(() => decodeText(file.read(), name)) ?? '';
+  if (hasGeneratedKey(text)) return true;
+  if (!text.includes('RESTIC_PASSWORD') || SAMPLE_NAME.test(name)) return false;
+  const lines = text.split('\n');
+  return lines.some((line) => PASSWORD_LINE.test(line)) && lines.every((line) => ENV_LINE.test(line));
 }

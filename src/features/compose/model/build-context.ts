@@ -1,5 +1,6 @@
 import { posix } from 'node:path';
-import { rulesOf } from './ignore-list.js';
+import { sharesByList, type Share } from './ignore-list.js';
+import { matchOf, patternOf, type Match, type Pattern } from './path-pattern.js';
 import type { LocalFile, ProjectDisk } from './project-disk.js';
 
 /** The limits for hashing a build context. A larger context would take too much time or memory in every deployment. */
@@ -12,16 +13,6 @@ const FILE_BYTES_MAX = 256 * 2 ** 20;
  * the refs are hashed, which is enough to identify the commit.
  */
 const OF_ONE_CLONE = /(^|\/)\.git\/(modules\/[^/]+\/)?(index|logs|objects|hooks|FETCH_HEAD|ORIG_HEAD)$/;
-
-/** The pattern for one component of a path, or `**` for any number of components. */
-type Segment = RegExp | '**';
-type Pattern = readonly Segment[];
-
-/**
- * How a pattern relates to a path. `covered`: the pattern matches the path or a folder above it. `above`: the path is a
- * folder in which the pattern may match something. `none`: neither.
- */
-type Match = 'covered' | 'above' | 'none';
 
 /** A folder that a build reads. */
 export interface BuildContext {
@@ -38,25 +29,20 @@ export interface BuildContext {
  */
 export function contextFiles(
   disk: Pick<ProjectDisk, 'treeAt'>,
-  { directory, ignoreList, sources }: BuildContext,
+  context: BuildContext,
 ): readonly LocalFile[] | undefined {
-  const ignored = ignoreRules(ignoreList);
-  // The file systems of a Mac ignore case, so the Dockerfile's patterns are matched without regard to case.
-  const wanted = sources.map((source) => patternOf(posix.resolve('/', source), 'i') ?? []);
-  const matchOf = (path: string): Match => weaker(bestMatch(wanted, path), ignored(path));
+  const offered = sharesByList(context.ignoreList);
+  const wanted = new Sources(context.sources);
   let count = 0;
   const isLeftOut = (path: string): boolean =>
-    path !== '' && (OF_ONE_CLONE.test(path) || matchOf(path) === 'none' || ++count > ENTRIES_MAX);
-  const [root, ...found] = disk.treeAt(directory, isLeftOut);
+    path !== '' &&
+    (OF_ONE_CLONE.test(path) || wanted.shareOf(path) === 'none' || offered(path) === 'none' || ++count > ENTRIES_MAX);
+  const [root, ...found] = disk.treeAt(context.directory, isLeftOut);
   if (root?.kind !== 'folder' || count > ENTRIES_MAX) return undefined;
+  if (wanted.followLinks(found)) return contextFiles(disk, { ...context, sources: ['.'] });
 
-  // A source that is a symbolic link, or leads through one, may stand for any file. So the whole context counts then.
-  const followsLink = found.some(
-    ({ kind, path }) => kind === 'link' && wanted.some((one) => mayEndAtOrBelow(one, path)),
-  );
-  if (followsLink) return contextFiles(disk, { directory, ignoreList, sources: ['.'] });
-
-  const covered = found.filter(({ path, kind }) => kind === 'unreadable' || matchOf(path) === 'covered');
+  const isRead = (path: string): boolean => wanted.shareOf(path) === 'whole' && offered(path) === 'whole';
+  const covered = found.filter(({ path, kind }) => kind === 'unreadable' || isRead(path));
   const bytes = covered.reduce((sum, { size }) => sum + size, 0);
   const isHashable = covered.every(({ kind, size }) => kind !== 'unreadable' && size <= FILE_BYTES_MAX);
   if (!isHashable || bytes > CONTEXT_BYTES_MAX) return undefined;
@@ -65,70 +51,50 @@ export function contextFiles(
 }
 
 /**
- * Parses a `.dockerignore`. The returned function tells whether the builder may get a path (`covered`), only something
- * below it (`above`), or nothing (`none`). An exception (`!pattern`) applies wherever it stands in the file, because
- * builders differ in how later lines override it.
+ * Lists the files, folders and links that the ignore list may let through, whatever their number. `isRead` says whether
+ * the sources may read the entry, or something below it.
+ * @param isSkipped leaves out a path, and all below it.
  */
-function ignoreRules(list: string): (path: string) => Match {
-  const rules = rulesOf(list);
-  const exceptions = rules.filter(({ isException }) => isException).map(({ pattern }) => patternOf(pattern) ?? []);
-  const exclusions = rules
-    .filter(({ isException }) => !isException)
-    .map(({ pattern }) => patternOf(pattern) ?? [])
-    .filter((pattern) => pattern.length > 0);
-  return (path) => (bestMatch(exclusions, path) === 'covered' ? bestMatch(exceptions, path) : 'covered');
+export function offeredFiles(
+  disk: Pick<ProjectDisk, 'treeAt'>,
+  context: BuildContext,
+  isSkipped: (path: string, isRead: boolean) => boolean,
+): readonly (LocalFile & { readonly isRead: boolean })[] {
+  const offered = sharesByList(context.ignoreList);
+  const wanted = new Sources(context.sources);
+  const isRead = (path: string): boolean => wanted.shareOf(path) !== 'none';
+  const isLeftOut = (path: string): boolean =>
+    path !== '' && (isSkipped(path, isRead(path)) || offered(path) === 'none');
+  const [, ...found] = disk.treeAt(context.directory, isLeftOut);
+  if (wanted.followLinks(found)) return offeredFiles(disk, { ...context, sources: ['.'] }, isSkipped);
+  return found.filter(({ path }) => offered(path) === 'whole').map((file) => ({ ...file, isRead: isRead(file.path) }));
 }
 
-/**
- * Parses a pattern in the syntax of Go's `filepath.Match`, extended by `**`. Returns undefined for rare forms, such as
- * escapes and ranges. The empty pattern covers every path.
- */
-function patternOf(text: string, flags = ''): Pattern | undefined {
-  const steps = posix
-    .normalize(text)
-    .split('/')
-    .filter((step) => step !== '' && step !== '.');
-  const isPlain = (step: string): boolean => step === '**' || !/\*\*|[\\^[\]]/.test(step.replaceAll(/\[\w+\]/g, '_'));
-  if (!steps.every(isPlain)) return undefined;
-  const segments = steps.map((step): Segment => {
-    if (step === '**') return step;
-    const expression = step
-      .replaceAll(/[.+(){}|$]/g, '\\$&')
-      .replaceAll('?', '.')
-      .replaceAll('*', '.*');
-    return new RegExp(`^${expression}$`, `su${flags}`);
-  });
-  // A final `**` needs at least one component: `logs/**` matches what is in the folder, but not a file called logs.
-  return segments.at(-1) === '**' ? [...segments.slice(0, -1), /^/] : segments;
-}
+/** The patterns of the files that a Dockerfile reads from one context. */
+class Sources {
+  /** Undefined if one of them is the whole context, or cannot be parsed. */
+  readonly #patterns: readonly Pattern[] | undefined;
 
-function bestMatch(patterns: readonly Pattern[], path: string): Match {
-  const steps = path.split('/');
-  const matches = patterns.map((pattern) => match(pattern, steps));
-  if (matches.includes('covered')) return 'covered';
-  return matches.includes('above') ? 'above' : 'none';
-}
+  constructor(sources: readonly string[]) {
+    // The file systems of a Mac ignore case, so the Dockerfile's patterns are matched without regard to case.
+    const patterns = sources.map((source) => patternOf(posix.resolve('/', source), 'i'));
+    this.#patterns = patterns.every((one) => one !== undefined) ? patterns : undefined;
+  }
 
-function weaker(left: Match, right: Match): Match {
-  if (left === 'none' || right === 'none') return 'none';
-  return left === 'covered' ? right : left;
-}
+  shareOf(path: string): Share {
+    const matches = this.#patterns?.map((pattern) => matchOf(pattern, path));
+    if (matches?.some(({ depth }) => depth > 0) ?? true) return 'whole';
+    return matches?.some(({ goesOn }) => goesOn) === true ? 'part' : 'none';
+  }
 
-function match([segment, ...rest]: Pattern, steps: readonly string[]): Match {
-  const [step, ...below] = steps;
-  if (segment === undefined) return 'covered';
-  if (step === undefined) return 'above';
-  if (segment !== '**') return segment.test(step) ? match(rest, below) : 'none';
-  return steps.some((_, skipped) => match(rest, steps.slice(skipped)) === 'covered') ? 'covered' : 'above';
-}
-
-/**
- * Whether the pattern matches this very path, or may match something below it. False if the pattern already covers a
- * folder above the path.
- */
-function mayEndAtOrBelow(pattern: Pattern, path: string): boolean {
-  const steps = path.split('/');
-  return match(pattern, steps) !== 'none' && match(pattern, steps.slice(0, -1)) !== 'covered';
+  /** Whether a source is a symbolic link, or leads through one. It may then stand for any file of the context. */
+  followLinks(files: readonly LocalFile[]): boolean {
+    const isFollowed = (path: string, { depth, goesOn }: Match): boolean => goesOn || depth === path.split('/').length;
+    return files.some(
+      ({ kind, path }) =>
+        kind === 'link' && this.#patterns?.some((one) => isFollowed(path, matchOf(one, path))) === true,
+    );
+  }
 }
 
 /** `a/b/c` yields `a`, `a/b` and `a/b/c`. */

@@ -9,6 +9,8 @@ export interface DockerfileInputs {
   readonly images: readonly BaseImage[];
   /** The patterns of the files that the build reads from its context. `.` stands for the whole context. */
   readonly sources: readonly string[];
+  /** What the build reads of each stage, image or named context. A named context may replace any of them. */
+  readonly namedReads: readonly NamedRead[];
   /** The image on which the target stage is built, directly or through earlier stages. Undefined for `scratch`. */
   readonly finalBase: BaseImage | undefined;
 }
@@ -41,8 +43,14 @@ interface Stage {
   readonly steps: Instruction[];
 }
 
-/** What one instruction reads. `from` is a stage, an image or a named context. */
-type Read = { readonly from: string } | { readonly source: string } | UnknownInputs;
+/** The pattern of the files that are read from a stage, an image or a named context. */
+interface NamedRead {
+  readonly from: string;
+  readonly source: string;
+}
+
+/** What one instruction reads: from the context, or `from` a stage, an image or a named context. */
+type Read = { readonly from?: string; readonly sources: readonly string[] } | UnknownInputs;
 
 /** The source pattern that stands for all files of the build context. */
 export const WHOLE_CONTEXT = '.';
@@ -92,34 +100,40 @@ export function dockerfileInputs(
 
   const images: BaseImage[] = [];
   const sources: string[] = [];
+  const namedReads: NamedRead[] = [];
   // Stages that are added to this set during the loop below are visited by that loop too.
   const needed = new Set([last]);
   // This follows the chain of `FROM` from the target stage, until it reaches the image on which the result is built.
   let finalAncestor = last;
   let finalBase: BaseImage | undefined;
   for (const stage of needed) {
+    if (stage.name !== '') namedReads.push({ from: stage.name, source: WHOLE_CONTEXT });
     const parents = parentsOf(stage, stages, variables);
     for (const parent of parents) needed.add(parent);
     if (parents.length === 0) {
       const base = baseOf(stage.from, variables);
       if (base === undefined) return { unknown: 'a FROM has a variable whose value only the builder knows' };
       if (base.name !== 'scratch') images.push(base);
+      namedReads.push({ from: base.name, source: WHOLE_CONTEXT });
       if (base.name !== 'scratch' && stage === finalAncestor) finalBase = base;
     } else if (parents.length === 1 && stage === finalAncestor) finalAncestor = parents[0] ?? stage;
 
     for (const read of stage.steps.flatMap((step) => readsOf(step))) {
       if ('unknown' in read) return read;
-      if ('source' in read) {
-        sources.push(NEEDS_EXPANSION.test(read.source) ? WHOLE_CONTEXT : read.source);
+      const { from } = read;
+      const patterns = read.sources.map((source) => (NEEDS_EXPANSION.test(source) ? WHOLE_CONTEXT : source));
+      if (from === undefined) {
+        sources.push(...patterns);
         continue;
       }
-      if (read.from === '' || NEEDS_EXPANSION.test(read.from)) return { unknown: 'a --from has a variable' };
-      const other = /^\d+$/.test(read.from) ? stages[Number(read.from)] : stageNamed(read.from, stages);
+      if (from === '' || NEEDS_EXPANSION.test(from)) return { unknown: 'a --from has a variable' };
+      const other = /^\d+$/.test(from) ? stages[Number(from)] : stageNamed(from, stages);
       if (other !== undefined) needed.add(other);
-      else images.push({ name: read.from });
+      else images.push({ name: from });
+      namedReads.push(...patterns.map((source) => ({ from, source })));
     }
   }
-  return { images, sources, finalBase };
+  return { images, sources, namedReads, finalBase };
 }
 
 /**
@@ -250,15 +264,15 @@ function readsOf({ keyword, flags, text }: Instruction): readonly Read[] {
   if (keyword === 'RUN') return flags.flatMap((flag) => (flag.startsWith('mount=') ? mountReads(flag) : []));
 
   const from = valueOf('from', flags);
-  if (from !== undefined) return [{ from }];
   const paths = pathsIn(text);
   const sources = paths?.slice(0, -1) ?? [text];
+  if (from !== undefined) return [{ from, sources }];
   const mayDownload =
     keyword === 'ADD' &&
     (paths === undefined ? REMOTE_SOURCE.test(text) || text.includes('$') : sources.some(mayBeRemote));
   if (mayDownload && valueOf('checksum', flags) === undefined)
     return [{ unknown: 'an ADD may download, and has no --checksum' }];
-  return sources.map((source) => ({ source }));
+  return [{ sources }];
 }
 
 /** A variable may stand for a URL, unless the text before it begins none. */
@@ -274,9 +288,9 @@ function mountReads(flag: string): readonly Read[] {
   const type = valueOf('type', fields) ?? 'bind';
   const from = valueOf('from', fields);
   if (!['bind', 'cache', 'tmpfs'].includes(type)) return [{ unknown: `a RUN has a mount of the type ${type}` }];
-  if (from !== undefined) return [{ from }];
-  if (type !== 'bind') return [];
-  return [{ source: valueOf('source', fields) ?? valueOf('src', fields) ?? WHOLE_CONTEXT }];
+  const sources = [valueOf('source', fields) ?? valueOf('src', fields) ?? WHOLE_CONTEXT];
+  if (from !== undefined) return [{ from, sources }];
+  return type === 'bind' ? [{ sources }] : [];
 }
 
 /** Splits the arguments of `COPY` or `ADD` into paths. Undefined if quotes or escapes make the split uncertain. */

@@ -1,7 +1,8 @@
 // Reads a `.dockerignore` as the builder does. Source: Docker's manual on build contexts.
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 
 import { encodingOf } from '../../../base/index.js';
+import { EVERY_PATH, matchOf, patternOf, type Pattern } from './path-pattern.js';
 
 /** What Go counts as white space. JavaScript's `trim` also removes a byte order mark, which the builder keeps. */
 const OUTER_SPACE = /^\p{White_Space}+|\p{White_Space}+$/gu;
@@ -15,8 +16,11 @@ export interface IgnoreList {
   readonly problem?: string;
 }
 
-export interface IgnoreRule {
-  readonly pattern: string;
+/** How much of a path counts. `whole`: the path itself. `part`: at most something below it. `none`: nothing. */
+export type Share = 'whole' | 'part' | 'none';
+
+interface IgnoreRule {
+  readonly pattern: Pattern;
   /** The line begins with `!`. */
   readonly isException: boolean;
 }
@@ -43,28 +47,33 @@ export async function readIgnoreList(
   };
 }
 
-export function rulesOf(text: string): readonly IgnoreRule[] {
+/**
+ * Parses a `.dockerignore`. The returned function tells how much of a path the builder may get. In doubt it gets it.
+ *
+ * The last matching line decides, with one exception: a line that matches only a folder does not undo an earlier `!`
+ * line for something within that folder. Builders differ in that case.
+ */
+export function sharesByList(text: string): (path: string) => Share {
+  const rules = rulesOf(text);
+  return (path) => {
+    const matches = rules.map(({ pattern, isException }) => ({ ...matchOf(pattern, path), isException }));
+    const exceptions = matches.filter(({ isException }) => isException);
+    const depthNeeded = Math.max(1, ...exceptions.map(({ depth }) => depth));
+    const later = matches.slice(matches.findLastIndex(({ isException, depth }) => isException && depth > 0) + 1);
+    if (!later.some(({ depth }) => depth >= depthNeeded)) return 'whole';
+    return exceptions.some(({ goesOn }) => goesOn) ? 'part' : 'none';
+  };
+}
+
+/** A line that cannot be parsed excludes nothing, and as an exception lets everything through. */
+function rulesOf(text: string): readonly IgnoreRule[] {
   return text
     .split('\n')
     .filter((line) => !line.startsWith('#'))
     .map((line) => line.replace(OUTER_SPACE, ''))
-    .filter((line) => line !== '')
-    .map((line) => ({ pattern: line.replace(/^!\p{White_Space}*/u, ''), isException: line.startsWith('!') }));
-}
-
-/** Whether the list excludes the file. The last matching line decides. */
-export function isIgnored(path: string, text: string): boolean {
-  const last = rulesOf(text).findLast(({ pattern }) => pattern !== '.' && covers(pattern, path));
-  return last?.isException === false;
-}
-
-/** Whether the pattern names the file, or a folder above it. */
-export function covers(pattern: string, path: string): boolean {
-  const parts = resolve('/', pattern).split('/').filter(Boolean);
-  const wild: Readonly<Record<string, string>> = { '*': '[^/]*', '?': '[^/]' };
-  const escape = (piece: string): string => wild[piece] ?? (piece.length > 1 ? piece : `[\\${piece}]`);
-  const expressions = parts.map((part) =>
-    part === '**' ? '(/.+)?' : `/${part.replace(/\[\^?[\w.]+\]|[^\w-]/g, escape)}`,
-  );
-  return new RegExp(`^${expressions.join('')}(/|$)`).test(`/${path}`);
+    .flatMap((line) => {
+      const isException = line.startsWith('!');
+      const pattern = patternOf(line.replace(/^!\p{White_Space}*/u, '')) ?? (isException ? EVERY_PATH : undefined);
+      return pattern === undefined ? [] : { pattern, isException };
+    });
 }

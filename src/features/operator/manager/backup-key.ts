@@ -19,6 +19,10 @@ export function generateBackupKey(random: Random): string {
   return PREFIX + Buffer.from(random.bytes(KEY_BYTES)).toString('base64').replaceAll('=', '');
 }
 
+export function hasGeneratedKey(text: string): boolean {
+  return GENERATED.test(text);
+}
+
 /**
  * The secret to encrypt with, from a key, a passphrase or the contents of a key file. A generated key may have blanks,
  * quotes or other text around it. A passphrase loses a byte-order mark and the blanks and line ends around it, so that
