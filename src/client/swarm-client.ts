@@ -1,19 +1,9 @@
 import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName } from '../api/index.js';
-import {
-  Code,
-  errorText,
-  isSwarmError,
-  LinkedController,
-  NEVER,
-  oneLine,
-  printable,
-  type Clock,
-} from '../base/index.js';
+import { LinkedController, NEVER, oneLine, printable, type Clock } from '../base/index.js';
 import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
 import { openToolchain } from '../features/compose/client/toolchain.js';
 import { Connection } from '../features/connection.js';
 import { readLeftDatabaseNotes } from '../features/data/client/left-databases.js';
-import { awaitService } from '../features/deployments/client/follow-service.js';
 import {
   examineFailure,
   followDeployment,
@@ -27,9 +17,8 @@ import {
   type Submission,
 } from '../features/deployments/client/index.js';
 import { withHeldPorts } from '../features/deployments/client/held-ports.js';
-import { rolledBackIds } from '../features/deployments/client/roll-back.js';
 import { newOrder } from '../features/deployments/client/submit.js';
-import { readStack, rollbackTarget, type RollbackChanges } from '../features/deployments/manager/index.js';
+import { readStack, rollbackTarget } from '../features/deployments/manager/index.js';
 import { readFindings } from '../features/findings/manager/index.js';
 import { DEFAULT_SOCKET, swarmctlFor, withContextFlag, type ManagerAddress } from '../features/manager-address.js';
 import { refuseTooOldManager } from '../features/manager-release.js';
@@ -163,24 +152,12 @@ export class SwarmClient implements Client {
   rollBack(stack: string, options: RollbackOptions = {}): Promise<Deployment> {
     return this.#run(async (connection) => {
       checkOptions('rollBack', options);
-      const { prune = false, detach = false, timeoutMs } = options;
+      const { prune = false, timeoutMs } = options;
       const { number: revision } = rollbackTarget(await readStack(connection, stack), options.revision);
       const agree = (planned: PlannedRollback) => this.#agree(rollbackPlanOf(planned, prune), options);
       const submission = { stack, revision, prune, agree, order: await newOrder(connection, this.#machine) };
-      const { deployment, changes } = await submitRollback(connection, submission, submitNotes(this.#writer, stack));
-      if (deployment !== undefined) return this.#follow(followingRecord(connection, deployment, timeoutMs), options);
-      // An older leader keeps no record of it.
-      if (!detach)
-        await this.#followServices(changes, timeoutMs).catch((error: unknown) => {
-          throw isSwarmError(error, Code.ABORTED) ? new ClientError('failed', errorText(error)) : error;
-        });
-      return {
-        stack,
-        state: detach ? 'running' : 'succeeded',
-        revision: undefined,
-        previousRevision: undefined,
-        services: [],
-      };
+      const deployment = await submitRollback(connection, submission, submitNotes(this.#writer, stack));
+      return this.#follow(followingRecord(connection, deployment, timeoutMs), options);
     });
   }
 
@@ -257,17 +234,6 @@ export class SwarmClient implements Client {
   async #agree(plan: Plan, { confirm = () => true }: ChangeOptions): Promise<void> {
     for (const warning of plan.warnings) await this.#writer.note(printable(warning));
     if (!(await confirm(plan))) throw new ClientError('declined', 'the plan was declined, so no service was changed');
-  }
-
-  async #followServices(changes: RollbackChanges, timeoutMs: number | undefined): Promise<void> {
-    let told = '';
-    for await (const id of rolledBackIds(this.#connection, changes)) {
-      await awaitService(this.#connection, id, { aim: 'forward', timeoutMs }, async ({ name, headline, reasons }) => {
-        const text = oneLine([`${name}: ${headline}`, ...reasons].join('; '));
-        if (text !== told) await this.#writer.note(text);
-        told = text;
-      });
-    }
   }
 
   async #follow(following: Following, { onProgress, detach = false }: ChangeOptions): Promise<Deployment> {

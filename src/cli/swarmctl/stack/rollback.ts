@@ -10,14 +10,12 @@ import {
   submitRollback,
   type PlannedRollback,
 } from '../../../features/deployments/client/index.js';
-import { rolledBackIds } from '../../../features/deployments/client/roll-back.js';
 import { newOrder, type OrderDeps } from '../../../features/deployments/client/submit.js';
-import { serviceChanges, type RollbackChanges } from '../../../features/deployments/manager/index.js';
+import { serviceChanges } from '../../../features/deployments/manager/index.js';
 import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
-import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
-import { followService } from '../service/follow.js';
+import { tellLeftDatabases } from '../left-databases.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
@@ -48,10 +46,9 @@ export async function rollBack(
     if (asks) await confirm(session, `Roll ${stack} back?`);
   };
   const submission = { ...request, order: await newOrder(session, world), agree };
-  const { deployment, changes } = await submitRollback(session, submission, submitNotes(noteWriter(session), stack));
+  const deployment = await submitRollback(session, submission, submitNotes(noteWriter(session), stack));
   if (flags.detach === true) return tellLeftDatabases(session, { stack });
-  if (deployment !== undefined) return followStack(session, followingRecord(session, deployment));
-  return endingWithLeftDatabases(session, { stack }, followServices(session, changes));
+  return followStack(session, followingRecord(session, deployment));
 }
 
 /** Throws if the leader would refuse it. */
@@ -92,8 +89,4 @@ function summaryOf({ stack, target, changes }: PlannedRollback, { prune }: Rollb
   ];
   const head = `Plan for ${stack.name}, back to revision ${target.number}:`;
   return [rows.length === 0 ? `${head} nothing to change` : head, ...rowLines(rows)].join('\n');
-}
-
-async function followServices(session: Session, changes: RollbackChanges): Promise<void> {
-  for await (const id of rolledBackIds(session, changes)) await followService(session, id, { aim: 'forward' });
 }

@@ -40,7 +40,7 @@ export async function planDeployment(
     const plan = await askForPlan(connection, wanted);
     const { stack, declared, adoption, variableSources } = wanted;
     const { basis } = plan;
-    const planned: PlannedDeployment = {
+    return {
       plan,
       isOutdated: async () => (await askForPlan(connection, emptyStack(stack, declared.previewMs))).basis !== basis,
       deploy: async (order, takeOver) => {
@@ -53,8 +53,6 @@ export async function planDeployment(
       },
       reread: readRecord,
     };
-    // An empty basis comes from an older leader that plans stacks, but does not check whether a plan is outdated.
-    return basis === '' ? await withClientSideChecks(connection, wanted, planned) : planned;
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED) || wanted.adoption !== undefined) throw error;
     const { planForOlderLeader } = await import('./older-leader.js');

@@ -12,17 +12,15 @@ export {
   currentRevision,
   readStack,
   readStacks,
-  readVolumeFacts,
   rollbackTarget,
   wholeHistory,
   type Stack,
 } from './history/read-stacks.js';
 export { serviceChanges, servicePairs, type ServicePair } from './history/revision-changes.js';
-export { checkRollback } from './history/rollback-checks.js';
 export { rollbackWarnings } from './history/rollback-warnings.js';
 export { stackFindings } from './history/stack-findings.js';
 export { goBackIfWanted } from './history/stack-requests.js';
-export { cannotGoBack, rollbackChanges } from './history/stack-rollback.js';
+export { rollbackChanges } from './history/stack-rollback.js';
 export type { RollbackChanges } from './history/stack-revision.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';

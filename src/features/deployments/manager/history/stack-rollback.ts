@@ -286,7 +286,7 @@ function checkNoSecondWriter(
 }
 
 /** Makes the `RollbackRefused` error that says why the stack cannot roll back to the revision. */
-export function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
+function cannotGoBack(stack: string, { number }: StackRevision, why: string): SwarmError {
   return new RollbackRefused(`stack ${stack} cannot roll back to revision ${number}: ${why}`);
 }
 
