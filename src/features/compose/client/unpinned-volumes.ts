@@ -1,8 +1,8 @@
 import { isOnNode, TaskState } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
-import { leaderTiesVolumesWithOptions } from '../../data/client/older-leader.js';
 import { localVolumesOf as volumesOfTask, volumePattern, volumeStorage } from '../../data/model/index.js';
+import { isLeaderStock } from '../../leader-abilities.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { isSpread, type DeployTarget } from '../model/placement.js';
 import { namedServicesOf, replicasOf, type Project } from '../model/project.js';
@@ -26,9 +26,9 @@ export async function unpinnedVolumesOf(
     ),
   );
   if (uses.length === 0) return new Set();
-  const [{ tasks }, leaderPins] = await Promise.all([
+  const [{ tasks }, { nodes }] = await Promise.all([
     connection.control.listTasks({}, connection.call),
-    leaderTiesVolumesWithOptions(connection),
+    connection.control.listNodes({}, connection.call),
   ]);
   const placed = tasks.filter((task) => isOnNode(task) && task.desiredState <= TaskState.COMPLETE);
   const unpinned = new Set<string>();
@@ -42,7 +42,7 @@ export async function unpinnedVolumesOf(
       own.every(({ driver, driver_opts }) => volumeStorage(driver, driver_opts) === 'memory') &&
       own.reduce((sum, { namedService }) => sum + replicasOf(namedService.service), 0) <= 1;
     const isByDesign = !hasOneName || isScratch || own.some(({ namedService }) => isSpread(namedService));
-    if (isByDesign || isScattered || !leaderPins) unpinned.add(name);
+    if (isByDesign || isScattered || isLeaderStock(nodes)) unpinned.add(name);
     if (isByDesign || !unpinned.has(name)) continue;
     const hostnames = [...nodeIds].map((id) => deployTarget.hostnames.get(id) ?? id).sort();
     const why = isScattered
