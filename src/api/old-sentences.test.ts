@@ -2,24 +2,8 @@ import { globSync, readFileSync } from 'node:fs';
 
 import { describe, expect, it } from 'vitest';
 
-import {
-  create,
-  MoveDataResponseSchema,
-  noteNotice,
-  plainNotice,
-  PlannedStep_Action,
-  PlannedStep_Cause,
-  PlannedStepSchema,
-  warningNotice,
-} from './index.js';
-import {
-  CAUSE_SENTENCES,
-  moveWarningOf,
-  noticesOf,
-  stepFromOldDetail,
-  withOldDetail,
-  withOldNotes,
-} from './old-sentences.js';
+import { create, PlannedStep_Cause, PlannedStepSchema } from './index.js';
+import { CAUSE_SENTENCES, withOldDetail } from './old-sentences.js';
 
 const { NO_CAUSE, NEW_DATA, NEW_LABELS, JOB_RUNS_AGAIN, HAS_COMPLETED, IS_RETRIED, STARTS_AGAIN } = PlannedStep_Cause;
 
@@ -34,44 +18,10 @@ describe('a planned step', () => {
     ['it has failed, and is retried', IS_RETRIED, []],
     ['it is stopped, and starts again', STARTS_AGAIN, []],
     ['warning: it keeps its old labels', NO_CAUSE, ['it keeps its old labels']],
-  ])('is exchanged with release 0.14.0 as "%s"', (detail, cause, warnings) => {
+  ])('has the detail "%s"', (detail, cause, warnings) => {
     const sent = withOldDetail(create(PlannedStepSchema, { cause, reason: CAUSE_SENTENCES[cause], warnings }));
     expect(sent.detail).toBe(detail);
-    expect(stepFromOldDetail(create(PlannedStepSchema, { detail }))).toEqual(sent);
   });
-
-  it('keeps its fields whatever a later leader says, and a refusal stays whole', () => {
-    const later = create(PlannedStepSchema, { cause: NEW_DATA, reason: 'another content', detail: 'new labels' });
-    expect(stepFromOldDetail(later)).toEqual(later);
-    const detail = 'no; warning: none';
-    const refused = create(PlannedStepSchema, { action: PlannedStep_Action.REFUSE, detail });
-    expect(stepFromOldDetail(refused)).toMatchObject({ reason: detail, warnings: [] });
-  });
-});
-
-describe('the notices of a restore', () => {
-  const notices = [plainNotice('pg stays: it is intact'), noteNotice('a: b'), warningNotice('note: c')];
-  const notes = ['pg stays: it is intact', 'note: a: b', 'warning: note: c'];
-
-  it('are exchanged with release 0.14.0 as sentences', () => {
-    expect(withOldNotes(notices).notes).toEqual(notes);
-    expect(noticesOf({ notices: [], notes })).toEqual(notices);
-    expect(noticesOf({ notices: notices.slice(0, 1), notes })).toEqual(notices);
-  });
-
-  it('keep their kind whatever their words are', () => {
-    const typed = [plainNotice('warning: is the name of this volume')];
-    expect(noticesOf(withOldNotes(typed))).toEqual(typed);
-  });
-});
-
-it.each([
-  [{ step: 'warning: full' }, 'full'],
-  [{ step: 'copying' }, undefined],
-  [{ step: 'careful', warning: 'full' }, 'full'],
-  [{ step: 'warning: full', warning: '' }, undefined],
-])('reads the words of a step only if its leader lacks the field: %o', (message, warning) => {
-  expect(moveWarningOf(create(MoveDataResponseSchema, message))).toBe(warning);
 });
 
 /** A string or a pattern that begins with a word and a space. */

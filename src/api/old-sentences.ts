@@ -5,10 +5,8 @@ import { create } from './codec/index.js';
 import {
   Notice_Kind,
   NoticeSchema,
-  PlannedStep_Action,
   PlannedStep_Cause,
   type DataLoss,
-  type MoveDataResponse,
   type Notice,
   type PlannedStep,
 } from './messages.js';
@@ -88,20 +86,10 @@ export const CAUSE_SENTENCES: Readonly<Record<PlannedStep_Cause, string>> = {
   [PlannedStep_Cause.STARTS_AGAIN]: 'it is stopped, and starts again',
 };
 
-/** Adds the sentence from which clients up to 0.14.0 read the step's cause, reason and warnings. */
+/** Adds `detail`, the step's reason and warnings in one sentence, as `--json` and the exported client show them. */
 export function withOldDetail(step: PlannedStep): PlannedStep {
   const { reason = '', warnings } = step;
   return { ...step, reason, detail: [reason, ...warnings.map((text) => WARNING + text)].filter(Boolean).join('; ') };
-}
-
-/** Fills in the fields that leaders up to 0.14.0 do not send. */
-export function stepFromOldDetail(step: PlannedStep): PlannedStep {
-  if (step.reason !== undefined) return step;
-  if (step.action === PlannedStep_Action.REFUSE) return { ...step, reason: step.detail };
-  const [reason = '', ...warnings] = step.detail.split(new RegExp(`(?:^|; )${WARNING}`));
-  const causes = Object.values(PlannedStep_Cause).filter((value) => typeof value === 'number');
-  const cause = causes.find((one) => CAUSE_SENTENCES[one] === reason.split('; ')[0]) ?? PlannedStep_Cause.NO_CAUSE;
-  return { ...step, cause, reason, warnings };
 }
 
 /** The warning of a copy that is left behind quotes the switch of volumes that leaves it. */
@@ -115,42 +103,17 @@ interface PlanRisks {
   readonly volumeSwitches: readonly string[];
 }
 
-/** The risks of a plan, and those of its `volume_switches` that nothing else tells. Older leaders send only the latter. */
+/** The risks of a plan, and those of its `volume_switches` that nothing else tells. */
 export function risksOf({ risks, losses, volumeSwitches }: PlanRisks): string[] {
   const told = [...risks, ...losses.map(({ text }) => text)];
   return [...risks, ...volumeSwitches.filter((text) => !isQuotedIn(told, text))];
 }
 
-/** Notices, and the sentences in which clients up to 0.14.0 get them. */
-interface Notices {
-  readonly notices: Notice[];
-  readonly notes: string[];
-}
-
-export function withOldNotes(notices: readonly Notice[]): Notices {
-  return { notices: [...notices], notes: notices.map(({ kind, text }) => NOTICE_PREFIXES[kind] + text) };
-}
-
-/** Leaders up to 0.14.0 send only sentences, and may have added some to a restore that a later one has begun. */
-export function noticesOf({ notices, notes }: Notices): readonly Notice[] {
-  return notices.length >= notes.length ? notices : notes.map(noticeInLine);
-}
-
-/** Also reads the lines that the scripts of backups print. Their jobs may come from any release. */
+/** Reads the lines that the scripts of backups print. Their jobs may come from any release. */
 export function noticeInLine(line: string): Notice {
   const { WARNING: warning, NOTE: note, PLAIN: plain } = Notice_Kind;
   const kind = [warning, note].find((one) => line.startsWith(NOTICE_PREFIXES[one])) ?? plain;
   return create(NoticeSchema, { kind, text: line.slice(NOTICE_PREFIXES[kind].length) });
-}
-
-/** The step of a move by which clients up to 0.14.0 get a warning. */
-export function oldStepOf(warning: string): string {
-  return WARNING + warning;
-}
-
-/** The warning in a message of a move. Leaders up to 0.14.0 send it only as a step. */
-export function moveWarningOf({ warning, step }: MoveDataResponse): string | undefined {
-  return warning === undefined ? warningInLine(step) : warning || undefined;
 }
 
 /** The text of the warning, if this line of a list of notes is one. */

@@ -5,7 +5,6 @@ import {
   msFromTimestamp,
   nodeName,
   noticeLine,
-  noticesOf,
   Restore_State,
   RestoreMethod,
   RestoreMode,
@@ -195,7 +194,7 @@ async function carryOut(session: Session, restore: Restore, flags: RestoreFlags)
   // A task may stay unhealthy until the user has acted on one of these.
   for (const restored of end.restore.volumes) {
     const name = shownName(restored.place?.volume ?? '');
-    for (const notice of noticesOf(restored))
+    for (const notice of restored.notices)
       await session.report.note(noticeLine({ ...notice, text: `${name}: ${notice.text}` }));
   }
   return end;
@@ -264,7 +263,7 @@ function modeIn({ as, test, undo }: RestoreFlags): RestoreMode {
 async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: Restore, flags: RestoreFlags) {
   const mode = modeIn(flags);
   const shownName = await readVolumeNames(session);
-  await session.report.notices([...volumes.flatMap((one) => planNotices(one, mode, shownName)), ...noticesOf(plan)]);
+  await session.report.notices([...volumes.flatMap((one) => planNotices(one, mode, shownName)), ...plan.notices]);
   if (mode === RestoreMode.COPY || mode === RestoreMode.TEST || volumes.length === 0) return session.report.settle();
   if (plan.services.length > 0)
     await session.report.note(`for the switch, these services restart: ${listOf(plan.services, Infinity)}`);

@@ -6,7 +6,6 @@ import {
   stockLeaderRefusal,
   Notice_Kind,
   noticeLine,
-  noticesOf,
   type Notice,
   type DataVolume,
 } from '../../../api/index.js';
@@ -209,8 +208,7 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
   if (flags.node === undefined) throw new UsageError('--node: name the node that has the files, such as --node w2');
   const node = await resolveReadyNode(session, flags.node);
   const request = { volumes: [...volumes], nodeId: node.id };
-  const { consequences, losses, ...plan } = await planAssignment(session, request);
-  const notices = noticesOf({ notices: plan.notices, notes: consequences });
+  const { notices, losses } = await planAssignment(session, request);
   const isWarning = ({ kind }: Notice): boolean => kind === Notice_Kind.WARNING;
   await session.report.notes(notices.filter((notice) => !isWarning(notice)).map(noticeLine));
   await session.report.notices(notices.filter(isWarning));

@@ -10,7 +10,6 @@ import {
   RestoreMode,
   RestoreSchema,
   warningNotice,
-  withOldNotes,
   type DataLoss,
   type DataRecord,
   type Notice,
@@ -310,7 +309,7 @@ export class RestorePlanner {
       const chosen = {
         ...restored,
         ...rest,
-        ...withOldNotes(notices),
+        notices: [...notices],
         snapshot: create(BackupSnapshotSchema, snapshot),
         alternative: alternative && create(BackupSnapshotSchema, alternative),
       };

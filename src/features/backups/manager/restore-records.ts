@@ -1,12 +1,10 @@
 // The stored record of each restore, and small readers of it. proto/swarmkit/v1/restores.proto explains the fields.
 import {
   create,
-  noticesOf,
   ReplacementSchema,
   Restore_State,
   RestoreMode,
   RestoreSchema,
-  withOldNotes,
   type Notice,
   type Replacement,
   type Restore,
@@ -51,7 +49,7 @@ export function placeOf({ place }: RestoredVolume): Replacement {
 
 /** Adds something that the user must know once the volume is restored. */
 export function withNotice(restored: RestoredVolume, notice: Notice): RestoredVolume {
-  return { ...restored, ...withOldNotes([...noticesOf(restored), notice]) };
+  return { ...restored, notices: [...restored.notices, notice] };
 }
 
 /** All volumes that the restore fills: first the copies of settings volumes, and then the restored volumes. */

@@ -9,7 +9,6 @@ import {
   RestoreMode,
   RestoreRequestSchema,
   Restores,
-  withOldNotes,
   type CancelRestoreRequest,
   type ListSnapshotsRequest,
   type Restore,
@@ -117,7 +116,7 @@ export class RestoreServer implements Component {
       error === '' ? [] : noteNotice(`an earlier attempt has failed: ${error}`),
     );
     const services = store.view((tx) => switchedBy(tx, restore)).map(nameOf);
-    return { restore, ...withOldNotes([...failures, ...notices]), services, losses };
+    return { restore, notices: [...failures, ...notices], services, losses };
   }
 
   #start(tx: WriteTransaction, plan: Restore | undefined): void {

@@ -1,12 +1,10 @@
 import {
   isComplete,
   msFromTimestamp,
-  noticesOf,
   Restore_State,
   RestoredVolume_Start,
   RestoreMode,
   timestampFromMs,
-  withOldNotes,
   type Notice,
   type Restore,
   type RestoredVolume,
@@ -205,13 +203,13 @@ export class Restorer implements Component {
         const start = isComplete(task) ? RestoredVolume_Start.PASSED : RestoredVolume_Start.FAILED;
         const ended = {
           ...stored,
-          ...withChange(stored, restored, { jobId: '', start, ...withOldNotes([...noticesOf(restored), ...notices]) }),
+          ...withChange(stored, restored, { jobId: '', start, notices: [...restored.notices, ...notices] }),
         };
         return this.#withResets(tx, ended, task);
       }
       return withChange(stored, restored, {
         jobId: '',
-        ...withOldNotes([...notices, ...noticesOf(restored), ...bindWarnings(tx, stored, restored, this.deps)]),
+        notices: [...notices, ...restored.notices, ...bindWarnings(tx, stored, restored, this.deps)],
       });
     });
   }

@@ -1,6 +1,5 @@
 import {
   explainStockLeader,
-  moveWarningOf,
   msFromTimestamp,
   TaskState,
   type AssignDataRequest,
@@ -16,8 +15,6 @@ import type { Connection, Report } from '../../connection.js';
 
 /** What to tell the user if a move was interrupted, so that it is unknown whether the volume has switched nodes. */
 export const UNLESS_SWITCHED = 'unless the copy was complete, the data stay where they were: see swarmctl data ls';
-
-const OLDER_LEADER = 'the leader runs an earlier swarmd, so the tasks are stopped for the whole copy';
 
 const explain = explainStockLeader('keep track of local volumes');
 
@@ -60,12 +57,9 @@ export async function moveVolumes(
   request: Fields<MoveDataRequest>,
   report: Report<MoveEvent>,
 ): Promise<MoveDataResponse> {
-  let isFirst = true;
   try {
     for await (const message of data.moveData(request, stream)) {
       if (message.volumes.length > 0) return message;
-      if (isFirst && !message.canCopyLive) await report({ kind: 'warning', text: OLDER_LEADER });
-      isFirst = false;
       await report(eventOf(message));
     }
     throw new SwarmError(Code.UNAVAILABLE, 'the leader has ended the call');
@@ -75,11 +69,9 @@ export async function moveVolumes(
   }
 }
 
-function eventOf(message: MoveDataResponse): MoveEvent {
-  const { step, bytes, totalBytes, losses } = message;
+function eventOf({ step, bytes, totalBytes, losses, warning }: MoveDataResponse): MoveEvent {
   if (losses.length > 0) return { kind: 'losses', losses };
-  const text = moveWarningOf(message);
-  return text === undefined ? { kind: 'step', step, bytes, totalBytes } : { kind: 'warning', text };
+  return warning ? { kind: 'warning', text: warning } : { kind: 'step', step, bytes, totalBytes };
 }
 
 /** The time from the stop of a move's tasks until the last of them ran again. Undefined while none runs. */
@@ -95,12 +87,9 @@ export async function outageMsOf(
   return delaysMs.length === 0 ? undefined : Math.max(0, ...delaysMs);
 }
 
-/** Declares which node has the volumes. Returns the consequences as sentences; a dry run only predicts them. */
-export async function assignVolumes(
-  { data, stream }: Connection,
-  request: Fields<AssignDataRequest>,
-): Promise<readonly string[]> {
-  return (await data.assignData(request, stream).catch(explain)).consequences;
+/** Declares which node has the volumes. */
+export async function assignVolumes({ data, stream }: Connection, request: Fields<AssignDataRequest>): Promise<void> {
+  await data.assignData(request, stream).catch(explain);
 }
 
 /** Says what {@link assignVolumes} would do, and what it would leave behind. */

@@ -9,7 +9,6 @@ import {
   plainNotice,
   VolumeTrouble,
   warningNotice,
-  withOldNotes,
   type AssignDataRequest,
   type AssignDataResponse,
   type DataLoss,
@@ -117,7 +116,7 @@ export async function assign(
 }
 
 function responseWith(notices: Notice[], losses: DataLoss[]): AssignDataResponse {
-  return create(AssignDataResponseSchema, { notices, consequences: withOldNotes(notices).notes, losses });
+  return create(AssignDataResponseSchema, { notices, losses });
 }
 
 /** A member may always run where its volumes are, so nothing else keeps it off the node of another member. */

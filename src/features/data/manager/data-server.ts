@@ -2,7 +2,6 @@ import {
   create,
   Data,
   MoveDataResponseSchema,
-  oldStepOf,
   timestampFromMs,
   type DataLoss,
   type MoveDataRequest,
@@ -167,7 +166,7 @@ export class DataServer implements Component {
       progressState.step = step;
     };
     const reportWarning = (warning: string): void => {
-      unsent.set(oldStepOf(warning), { bytes: 0n, totalBytes: 0n, warning });
+      unsent.set(warning, { bytes: 0n, totalBytes: 0n, warning });
       wakeUp.notify();
     };
     const moving = this.#move(request, lifetime, { reportProgress, reportWarning, reportLosses });

@@ -5,7 +5,6 @@ import {
   OutdatedPlanSchema,
   PlannedStep_Kind,
   StackItemSchema,
-  stepFromOldDetail,
   type DeclaredStack,
   type StackItem,
   type StackPlan,
@@ -65,10 +64,9 @@ export function emptyStack(stack: string, previewMs = 0): StackToPlan {
   return { stack, declared: create(DeclaredStackSchema, { previewMs }), claims: {} };
 }
 
-async function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
+function askForPlan(connection: Connection, { stack, declared, claims }: StackToPlan): Promise<StackPlan> {
   const ask = () => connection.deployments.planStack(inMessages({ stack, claims }, declared), longCall(connection));
-  const plan = await withRetries(connection, ask);
-  return { ...plan, steps: plan.steps.map(stepFromOldDetail) };
+  return withRetries(connection, ask);
 }
 
 /**
