@@ -35,8 +35,11 @@ function answer(engine: SimVolumes, { method, path, query, body }: MachineCall):
 async function moveWhilePruning(beginMs: number, replace: boolean): Promise<Record<string, string>> {
   const clock = new SimClock();
   const volumes = new SimVolumes(clock);
+  // An unchanged copy is not set aside.
+  const stamp = { id: 's', movedTo: 'w2', fingerprint: 'unchanged' };
   for (const name of replace ? ['junk', 'pg'] : ['junk'])
-    volumes.volumes.set(name, { labels: {}, files: ['old'], mounts: [] });
+    volumes.volumes.set(name, { labels: {}, files: ['old'], mounts: [], stamp });
+  volumes.fingerprint = async () => stamp.fingerprint;
   const node = {
     status: () => ({ state: 'active' }),
     listSpared: async (asked: { readonly volumes: readonly string[] }) =>
@@ -55,7 +58,7 @@ async function moveWhilePruning(beginMs: number, replace: boolean): Promise<Reco
     const archive = async function* () {
       yield new TextEncoder().encode('new');
     };
-    await incoming.receive(create(VolumeCopySchema, { moveId: 'm', replace }), archive());
+    await incoming.receive(create(VolumeCopySchema, { moveId: 'm', replace, aside: 'pg.swarmkit-old-1' }), archive());
     // Without the mark and the spare, the copy could not be undone.
     expect([...volumes.volumes.keys()].filter((name) => name.startsWith('pg.'))).toHaveLength(replace ? 2 : 1);
     await incoming.settle('m');

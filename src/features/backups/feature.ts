@@ -1,4 +1,3 @@
-import { SINCE_0_11 } from '../../specs/abilities.js';
 import { Restores, SwarmBackups } from '../../api/index.js';
 import type { Feature } from '../feature.js';
 import {
@@ -23,7 +22,7 @@ export const backups: Feature = {
     [BACKUP_TEST_LABEL]: { deploy: 'free' },
     [BACKUP_DUMP_LABEL]: { deploy: 'free' },
     [BACKUP_LOAD_LABEL]: { deploy: 'free' },
-    [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container', ability: SINCE_0_11 },
+    [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container' },
     [BACKUP_OF_LABEL]: { deploy: 'free', place: 'service' },
   },
   services: () => [

@@ -1,5 +1,4 @@
 import { Data, VolumeChecks, parseSwitch } from '../../api/index.js';
-import { SINCE_0_11 } from '../../specs/abilities.js';
 import { DATA_KEEP_LABEL, FOLDERS_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
 import {
@@ -27,7 +26,7 @@ export const data: Feature = {
     [DATA_SHARED_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseSwitch(DATA_SHARED_LABEL, value) },
     [DATA_KEEP_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseSwitch(DATA_KEEP_LABEL, value) },
     [IMAGE_VOLUME_LABEL]: { deploy: 'free' },
-    [FOLDERS_LABEL]: { deploy: 'free', place: 'container', check: checkFoldersLabel, ability: SINCE_0_11 },
+    [FOLDERS_LABEL]: { deploy: 'free', place: 'container', check: checkFoldersLabel },
     [COPY_LABEL]: { deploy: 'free' },
     [DIRECTORY_LABEL]: { deploy: 'admin' },
     [DATA_MOVE_LABEL]: { deploy: 'admin' },

@@ -1,11 +1,9 @@
 import { Option } from 'commander';
 
-import { explainStockLeader, nodeName } from '../../../api/index.js';
-import { humanSize, refusal } from '../../../base/index.js';
+import { explainStockLeader } from '../../../api/index.js';
+import { humanSize } from '../../../base/index.js';
 import { shortId, type Snapshot } from '../../../features/backups/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
-import { SINCE_0_13 } from '../../../specs/abilities.js';
-import { managersWithout, stockManagersWords } from '../../../specs/node-programs.js';
 import type { Noun } from '../program.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
@@ -45,7 +43,6 @@ async function writeExport(
   if (snapshot !== undefined && from !== undefined) throw new UsageError('--snapshot: cannot be used with --from');
   if (session.terminal.columns !== undefined)
     throw new UsageError('the output is a terminal: redirect it to a file, as with >dump.sql');
-  if (path !== undefined) await checkManagers(session);
   const nodeId = node === undefined ? '' : (await resolveReadyNode(session, node)).id;
   const request = { volume, path, nodeId, snapshot, from, repository: await repositoryTaskIn(session, flags) };
   for await (const part of session.restores.exportDump(request, session.stream)) {
@@ -58,13 +55,4 @@ async function writeExport(
         `exporting snapshot ${shortId(one)} of ${one.time}: ${kindText(one.kind)}, ${humanSize(BigInt(one.bytes))}`,
       );
   }
-}
-
-/** An older leader would ignore the path, and send the dump. */
-async function checkManagers({ control, call }: Session): Promise<void> {
-  const older = managersWithout((await control.listNodes({}, call)).nodes, SINCE_0_13).map(nodeName);
-  if (older.length === 0) return;
-  throw refusal(
-    `${stockManagersWords(older)}, which cannot export a path: upgrade, or use swarmctl data restore with --as`,
-  );
 }

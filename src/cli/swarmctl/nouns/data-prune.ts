@@ -1,9 +1,6 @@
 import { Option } from 'commander';
 
 import {
-  create,
-  DataLoss_Fate,
-  DataLossSchema,
   explainStockLeader,
   minuteText,
   msFromTimestamp,
@@ -13,7 +10,6 @@ import {
   type OldCopy,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
-import { isAsideName } from '../../../features/data/model/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
 import { ReportedFailure, type Noun } from '../program.js';
@@ -145,13 +141,8 @@ function deleteLine({ clock }: Session, copy: OldCopy): string {
 }
 
 /** @param isAsked whether a question follows. Otherwise the command that returns to the copy would come too late. */
-function lossWith(copy: OldCopy, isAsked: boolean): DataLoss | undefined {
-  const { name, hostname, loss, standing, warning } = copy;
-  if (standing !== undefined) return loss === undefined || isAsked ? loss : { ...loss, remedy: '', remedyCommand: '' };
-  // A leader before release 0.15.0 does not know what a copy holds.
-  if (warning === '' && !isAsideName(name)) return undefined;
-  const text = `${titleOf(copy)} may have writes that no other copy has, and will be deleted`;
-  return create(DataLossSchema, { fate: DataLoss_Fate.DELETED, name, hostname, isUncertain: true, text });
+function lossWith({ loss }: OldCopy, isAsked: boolean): DataLoss | undefined {
+  return loss === undefined || isAsked ? loss : { ...loss, remedy: '', remedyCommand: '' };
 }
 
 function noteKept(session: Session, copy: OldCopy): Promise<void> {

@@ -270,7 +270,6 @@ async function agree(session: Session, plan: PlanRestoreResponse, { volumes }: R
   await session.report.warnOfLosses(
     plan.losses.map((loss) => ({ ...loss, text: loss.text.replace(loss.name, () => shownName(loss.name)) })),
   );
-  // A leader before release 0.15.0 names no losses.
   if (plan.losses.length === 0) await session.report.notes(volumes.flatMap(keptLines));
   const question = mode === RestoreMode.UNDO ? 'Go back?' : 'No files are deleted. Restore, and switch over?';
   if (flags.yes !== true) return confirm(session, question);

@@ -64,7 +64,7 @@ export function planNotices(one: RestoredVolume, mode: RestoreMode, shownName: (
   return [plainNotice(`${name} on ${nodeName} gets ${what ?? earlierFiles(one)}`), ...cautions];
 }
 
-/** What an undo brings back. A leader of an earlier release does not tell the time. */
+/** What an undo brings back. */
 function earlierFiles({ replacedAt }: RestoredVolume): string {
   const files = 'back the files that its last restore has replaced';
   return replacedAt === undefined ? files : `${files} at ${minuteText(msFromTimestamp(replacedAt))}`;

@@ -9,7 +9,7 @@ const TEXTS_MAX = 10;
 
 /**
  * The failure for a plan that the user's role does not allow: a line for each key of the Compose file, and one command
- * that grants all that can be granted. Undefined if no step has denials, as under an older leader.
+ * that grants all that can be granted. Undefined if no step has denials, as under a stock leader.
  */
 export function deniedFailure(stack: string, plan: StackPlan): Failure | undefined {
   const denials = plan.steps.flatMap((step) =>

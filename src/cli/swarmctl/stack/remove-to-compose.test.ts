@@ -17,7 +17,6 @@ import { TestWorld } from '../world.test-helper.js';
 const PLAN = create(HandbackPlanSchema, {
   isAdopted: true,
   nodeId: 'w1',
-  setsCopiesAside: true,
   moves: [{ volumes: ['pg'], replaced: ['pg'] }],
   backupJobs: ['backup'],
 });
@@ -71,7 +70,6 @@ it.each<[string, Partial<HandbackPlan>, string, string]>([
   ['the user has not agreed', {}, '', 'nothing was changed'],
   ['the user has not agreed, also without a takeover', { isAdopted: false, nodeId: '' }, '', 'nothing was changed'],
   ['the node refuses', { refusals: ['Compose already runs'] }, '--yes', 'Compose already runs'],
-  ['an older leader would delete a changed copy', { setsCopiesAside: false }, '--yes', 'keep the copies'],
 ])('changes nothing if %s', async (_, change, flags, text) => {
   changes = [change];
   expect((await run(flags)).err).toContain(text);

@@ -2,17 +2,15 @@ import {
   DataLoss_Fate,
   explainStockLeader,
   nameOf,
-  stockLeaderRefusal,
   stackOf,
   type FinishHandbackResponse,
   type HandbackPlan,
 } from '../../../api/index.js';
-import { Code, commandLine, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
+import { Code, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { startLine } from '../../../features/adoption/client/compose-start.js';
 import { confirm } from '../confirm.js';
 import { moveAndShow } from '../nouns/data-move.js';
 import type { Session } from '../session.js';
-import { moveCommand } from '../../../features/data/model/move-command.js';
 import { removeAndShow, removeKeepingData, wayBack } from './remove.js';
 
 /** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
@@ -61,9 +59,9 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
   await session.print(start.length > report.width ? start.replace(/: (?=cd |docker )/, ':\n  ') : start);
 }
 
-function recreationWarnings({ removesHashes, hashedVolumes }: FinishHandbackResponse): string[] {
-  if (removesHashes && hashedVolumes.length === 0) return [];
-  const which = removesHashes ? hashedVolumes.join(', ') : 'a volume';
+function recreationWarnings({ hashedVolumes }: FinishHandbackResponse): string[] {
+  if (hashedVolumes.length === 0) return [];
+  const which = hashedVolumes.join(', ');
   return [`Compose may offer to recreate ${which}, which deletes the data: answer no, and never pass it --yes`];
 }
 
@@ -73,10 +71,7 @@ async function checkedPlan({ handbacks, stream }: Session, stack: string): Promi
     throw new SwarmError(error.code, 'nothing was removed: --to-compose needs the role admin');
   });
   if (plan.refusals.length > 0) throw refusal(`nothing was removed: ${plan.refusals.join('; ')}`);
-  const replaces = plan.moves.flatMap(({ replaced }) => replaced);
-  if (plan.setsCopiesAside || replaces.length === 0) return plan;
-  const move = commandLine(moveCommand(replaces, plan.hostname, replaces));
-  throw stockLeaderRefusal(`keep the copies on ${plan.hostname} if they have changed`, `delete them with ${move}`);
+  return plan;
 }
 
 /** Volumes that are moved alike share a line, unless `isVerbose`. */

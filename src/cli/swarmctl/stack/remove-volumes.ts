@@ -5,7 +5,7 @@ import {
   type DataLoss,
   type StackVolume,
 } from '../../../api/index.js';
-import { argv, Code, commandLine, counted, isSwarmError, listOf, oneLine, SwarmError } from '../../../base/index.js';
+import { argv, Code, commandLine, counted, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../../features/adoption/client/adopted-project.js';
 import { listCopies } from '../../../features/data/client/copies.js';
 import { lossOf } from '../../../features/data/model/index.js';
@@ -51,10 +51,6 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
   const losses = chosen.flatMap((one) => one.losses);
   await report.warnOfLosses(losses);
-  // A leader before release 0.15.0 names no losses.
-  const unsaved = chosen.filter(({ volume }) => volume?.backedUpAt === undefined).map(nameOf);
-  if (losses.length === 0 && unsaved.length > 0)
-    report.warn(`there is no known backup of ${listOf(unsaved)}, so those data will be lost for good`);
   const staying = new Set(volumes.map(nameOf)).difference(new Set(chosen.map(nameOf)));
   await report.warnOfLosses(await lossesForCompose(session, stack, [...staying]));
   // A volume that stays may need its password.

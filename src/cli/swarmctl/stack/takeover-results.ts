@@ -39,7 +39,7 @@ function containerLines(takeover: Takeover, hostname: string): readonly string[]
   }
   const hasRun = saved?.containers.some(({ startedAt }) => startedAt !== '') === true;
   if (!hasRun) return [`${containers} are stopped, as before`];
-  // An older node does not watch them, and an older leader does not store what the node has seen.
+  // A stored record may lack what the node has seen.
   if (resumption === undefined) return [`${containers} were started again: check them with docker ps on ${hostname}`];
   const asBefore = (saved?.containers ?? []).flatMap(({ name, trouble: before }) =>
     before === NO_TROUBLE

@@ -131,8 +131,7 @@ export class ProjectOrders {
     const oldCopies: string[] = [];
     const remove = async (container: Container): Promise<void> => {
       const { id, name, discardsFiles, discardsLog } = container;
-      // An older release saves no names for the old copies in the project. If it has begun the takeover, a name is made
-      // up here.
+      // A stored project may have no name for the old copy.
       const volume = container.oldCopy || asideName(name, this.deps.clock.nowMs());
       const runsAgain = Boolean((await projects.stateOf(id, signal))?.startedAt);
       // The container runs and the stack has no tasks here, so the user has gone back to Compose while the removal was

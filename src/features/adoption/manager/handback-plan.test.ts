@@ -9,19 +9,19 @@ import {
   NodeVolumeSchema,
 } from '../../../api/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
-import { abilityLabels, SINCE_0_13, SINCE_0_14 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { MemoryStore } from '../../../store/index.js';
 import { putDataRecord } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { planHandback } from './handback-plan.js';
 
 /** The project's node is w1, and has a volume pg too. The current one is on w2. */
-async function planWith(earlierNodeIds: string[], level: number) {
+async function planWith(earlierNodeIds: string[]) {
   const store = new MemoryStore({}, { clock: new SimClock() });
   const random = new SeededRandom(1);
   await store.update((tx) => {
     for (const id of ['w1', 'w2']) {
-      const description = { hostname: id, engine: { labels: abilityLabels([level]) } };
+      const description = { hostname: id, engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
       tx.create('node', create(NodeSchema, { id, description, status: { state: NodeStatus_State.READY } }));
     }
     putDataRecord(tx, random, create(DataRecordSchema, { volume: 'pg', nodeId: 'w2', stack: 'shop', earlierNodeIds }));
@@ -34,15 +34,10 @@ async function planWith(earlierNodeIds: string[], level: number) {
 }
 
 it('replaces the copy that a move has left', async () => {
-  expect(await planWith(['w1'], SINCE_0_14)).toMatchObject({ refusals: [], moves: [{ replaced: ['pg'] }] });
+  expect(await planWith(['w1'])).toMatchObject({ refusals: [], moves: [{ replaced: ['pg'] }] });
 });
 
 it('refuses to replace a volume that the stack has never used', async () => {
   const refusals = [expect.stringContaining('w1 has a volume pg that the stack has never used')];
-  expect(await planWith([], SINCE_0_14)).toMatchObject({ refusals, moves: [] });
-});
-
-it('refuses to replace a copy on a node that would delete it even if it has changed', async () => {
-  const refusals = [expect.stringContaining('w1 runs an earlier swarmd')];
-  expect(await planWith(['w1'], SINCE_0_13)).toMatchObject({ refusals, moves: [] });
+  expect(await planWith([])).toMatchObject({ refusals, moves: [] });
 });

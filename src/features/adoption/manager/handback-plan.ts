@@ -10,7 +10,6 @@ import {
   type Placeholder,
 } from '../../../api/index.js';
 import { argv, commandLine, isSwarmError } from '../../../base/index.js';
-import { hasAbility, SINCE_0_14 } from '../../../specs/abilities.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from '../../data/manager/deps.js';
@@ -197,20 +196,8 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   if (sharedWith !== undefined)
     return `service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`;
   const copy = copies.get(nodeId);
-  if (copy === undefined) return undefined;
-  if (!record.earlierNodeIds.includes(nodeId))
-    return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`;
-  if (copy.hasDriver || runsRelease014OrLater(tx, nodeId)) return undefined;
-  return `${node} runs an earlier swarmd, which would delete its copy of ${volume} even if that has changed: upgrade it, or first run ${replacement}`;
-}
-
-/**
- * Whether the node runs release 0.14 or later. Only such a node keeps a replaced copy that was written to, removes
- * labels from volumes, and reads env files.
- */
-export function runsRelease014OrLater(tx: ReadTransaction, nodeId: string): boolean {
-  const node = tx.get('node', nodeId);
-  return node !== undefined && hasAbility(node, SINCE_0_14);
+  if (copy === undefined || record.earlierNodeIds.includes(nodeId)) return undefined;
+  return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`;
 }
 
 function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | undefined {

@@ -19,7 +19,7 @@ import {
 import { NEVER, refusal, SILENT_LOGGER } from '../../../base/index.js';
 import { createClient, LocalChannel } from '../../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
-import { abilityLabels, SINCE_0_14 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { MemoryStore } from '../../../store/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { dataRecords, putDataRecord } from '../../data/model/index.js';
@@ -53,7 +53,7 @@ beforeEach(async () => {
   lock = () => ({ [Symbol.dispose]: () => {} });
   await store.update((tx) => {
     for (const id of ['w1', 'w2']) {
-      const description = { hostname: id, engine: { labels: abilityLabels([SINCE_0_14]) } };
+      const description = { hostname: id, engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
       tx.create('node', create(NodeSchema, { id, description, status: { state: NodeStatus_State.READY } }));
     }
     adoptedProjects.put(tx, random, create(AdoptedProjectSchema, PROJECT));

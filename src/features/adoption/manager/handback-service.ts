@@ -21,7 +21,7 @@ import { asideName, dataRecord, dataResourceName, departureOn } from '../../data
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, missingFileWarnings, withCopiesChecked } from './handback-checks.js';
-import { runsRelease014OrLater, planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
+import { planHandback, recordsOfStack, type NodeAnswers } from './handback-plan.js';
 
 type SharedData = DataServer['shared'];
 
@@ -124,9 +124,8 @@ async function finish(request: FinishHandbackRequest, data: SharedData, signal: 
 async function removeHashes(plan: HandbackPlan, { deps }: SharedData, signal: AbortSignal): Promise<string[]> {
   const { nodeId, project } = plan;
   if (nodeId === '') return [];
-  const canRemove = deps.store.view((tx) => runsRelease014OrLater(tx, nodeId));
   const isThere = (volume: string): boolean => deps.store.view((tx) => dataRecord(tx, volume))?.nodeId === nodeId;
-  for (const volume of canRemove ? plan.volumes.filter(isThere) : []) {
+  for (const volume of plan.volumes.filter(isThere)) {
     const remote = new RemoteVolume(volume, nodeId, deps, signal);
     // The node removes a label only from a volume with a stamp, and a volume that was just moved has none yet.
     await remote.stamp();

@@ -21,7 +21,7 @@ export async function lastSnapshotIds(
 
 /**
  * The id of the snapshot of a volume's last good backup. It is read from the run's log, because the role `deploy` may
- * not list snapshots. The id is empty if the log names none, as with an earlier release or a user's own job.
+ * not list snapshots. The id is empty if the log names none, as with a user's own job.
  */
 async function lastSnapshot(
   connection: Connection,

@@ -197,7 +197,6 @@ export class BackupTester implements Component {
     return store.update((tx) => {
       const work = otherWork(tx, nodeId) ?? (this.#isPaused ? 'a restore or a move' : undefined);
       // The test is stored with `isReported`, so that no user's restore command takes it for its own earlier attempt.
-      // That also works under a leader of an earlier release.
       if (work === undefined) this.start(tx, { ...restore, isReported: true });
       return work && `it gave way to ${work}`;
     });

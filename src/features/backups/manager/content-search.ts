@@ -60,7 +60,7 @@ export class ContentSearch implements Component {
   async #search({ volume, nodeId }: DataRecord, signal: AbortSignal): Promise<void> {
     const { store, clock, random, replacer } = this.deps;
     const ask = (limited: AbortSignal) => replacer.on(nodeId, volume, limited).ask({ case: 'classify', value: true });
-    // A failed request is skipped, because stock and older nodes refuse it. `reportBug` ignores such expected errors.
+    // A failed request is skipped, because stock nodes refuse it. `reportBug` ignores such expected errors.
     const report = await within(clock, ANSWER_MS, signal, ask).catch((error: unknown) =>
       reportBug(this.deps.log, error),
     );

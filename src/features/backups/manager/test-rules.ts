@@ -10,7 +10,7 @@ import {
   type VolumeReport,
 } from '../../../api/index.js';
 import { compareTexts, HOUR_MS, humanSize } from '../../../base/index.js';
-import { SINCE_0_11, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { runsOf } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
@@ -156,7 +156,7 @@ export function nodeObstacle(tx: ReadTransaction, nodeId: string): string | unde
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (node === undefined || trouble !== undefined) return `node ${nodeName(tx, nodeId)} was ${trouble}`;
-  return hasAbility(node, SINCE_0_11) ? undefined : `node ${nodeName(tx, nodeId)} runs stock Docker`;
+  return runsSwarmd(node) ? undefined : `node ${nodeName(tx, nodeId)} runs stock Docker`;
 }
 
 /**

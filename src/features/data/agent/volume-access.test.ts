@@ -83,7 +83,7 @@ it('does not vouch for a copy that could not be sent whole', async () => {
 
 it('lets no clean-up overtake the copy that it undoes', async () => {
   const { engine, start, ask } = begin();
-  const copying = start({ case: 'receive', value: { moveId: 'm', replace: true } });
+  const copying = start({ case: 'receive', value: { moveId: 'm', replace: true, aside: 'pg.swarmkit-old-1' } });
   const undoing = ask({ case: 'settle', value: '' });
   expect(await Promise.all([copying, undoing])).toEqual(['', '']);
   expect([...engine.volumes].map(([name, { files }]) => [name, files])).toEqual([['pg', ['row']]]);

@@ -247,11 +247,10 @@ async function sendVolume(name: string, context: RequestContext): Promise<void> 
   await checkAlone(volume, name);
 }
 
-/** Loads an image from the tunnel. `name` is empty if the leader runs release 0.9.0, which does not send it. */
+/** Loads an image from the tunnel. */
 async function receiveImage(name: string, { images, fetching, input, signal }: RequestContext): Promise<void> {
   if (images === undefined) return;
-  const load = (): Promise<void> => images.load(inputData(input), signal);
-  await (name === '' ? load() : fetching(name, load, signal));
+  await fetching(name, () => images.load(inputData(input), signal), signal);
 }
 
 /** Whether the node has the image. It is always true for an executor that runs tasks without images. */

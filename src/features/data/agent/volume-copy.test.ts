@@ -19,9 +19,12 @@ class Target {
 
   replace = true;
 
-  /** @param aside empty for an older leader. */
-  constructor(private readonly aside = '') {
+  /** @param old an `unchanged` copy is as a move has left it, so it is not set aside. */
+  constructor(old: 'unchanged' | 'unknown' = 'unchanged') {
     this.put('old');
+    if (old === 'unknown') return;
+    this.engine.ensure('pg').stamp = { id: 's', movedTo: 'w2', fingerprint: 'same' };
+    this.engine.fingerprint = async () => 'same';
   }
 
   put(file: string): void {
@@ -48,7 +51,7 @@ class Target {
     };
     return this.#run(
       (volume) =>
-        volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: this.replace, aside: this.aside }), archive()),
+        volume.receive(create(VolumeCopySchema, { moveId: 'm', replace: this.replace, aside: ASIDE }), archive()),
       crashMs,
     );
   }
@@ -149,7 +152,7 @@ it('sets a half copy aside if a container has come and gone during the copy', as
 
 it('keeps the files that it replaces in an old copy, after a crash at any moment too', async () => {
   for (const crashMs of MOMENTS_MS) {
-    const copying = new Target(ASIDE);
+    const copying = new Target('unknown');
     await copying.receive(crashMs);
     await copying.settle('');
     expect(copying.files).toEqual({ pg: 'old' });
@@ -157,7 +160,7 @@ it('keeps the files that it replaces in an old copy, after a crash at any moment
       ['', { pg: 'old' }],
       ['m', { pg: 'new', [ASIDE]: 'old' }],
     ] as const) {
-      const target = new Target(ASIDE);
+      const target = new Target('unknown');
       await target.receive();
       await target.settle(kept, crashMs);
       await target.settle(kept);
@@ -167,7 +170,7 @@ it('keeps the files that it replaces in an old copy, after a crash at any moment
 });
 
 it('brings back the files that have reached the old copy, if the move is undone after all', async () => {
-  const target = new Target(ASIDE);
+  const target = new Target('unknown');
   await target.receive();
   await target.settle('m', 145);
   expect(target.files).toMatchObject({ [ASIDE]: 'old', 'pg.swarmkit-incomplete': '' });
@@ -176,7 +179,7 @@ it('brings back the files that have reached the old copy, if the move is undone 
 });
 
 it('fills the old copy through an engine whose directory is out of reach', async () => {
-  const target = new Target(ASIDE);
+  const target = new Target('unknown');
   target.engine.stamps.read = async () => ({ exists: true });
   target.engine.transfer = () => Promise.reject(new Error('cannot reach the files'));
   await target.receive();
@@ -185,7 +188,7 @@ it('fills the old copy through an engine whose directory is out of reach', async
 });
 
 it('never mixes the replaced files with those of another old copy', async () => {
-  const target = new Target(ASIDE);
+  const target = new Target('unknown');
   target.engine.volumes.set(ASIDE, { labels: {}, files: ['older'], mounts: [] });
   expect(await target.receive()).toContain('exists already');
   await target.settle('');
@@ -256,7 +259,7 @@ it.each([
   ['another volume of the move', 'wal.swarmkit-old-20270101-000000', 'm'],
   ['a volume that is no old copy', 'pg.wal', 'm'],
 ])('undoes a move without touching the files of %s', async (_, name, moveId) => {
-  const target = new Target(ASIDE);
+  const target = new Target('unknown');
   target.engine.ensure(name, { [DATA_MOVE_LABEL]: moveId }).files.push('other');
   await target.receive();
   await target.settle('');
@@ -264,7 +267,7 @@ it.each([
 });
 
 it('keeps the files of a volume that only remembers the folder which it has replaced', async () => {
-  const target = new Target(ASIDE);
+  const target = new Target('unknown');
   target.engine.volumes.set('pg', { labels: { [DIRECTORY_LABEL]: '/srv/pg' }, files: ['old'], mounts: [] });
   await target.receive();
   await target.settle('m');

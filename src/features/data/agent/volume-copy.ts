@@ -89,9 +89,7 @@ export class IncomingVolume {
     const { name, volumes, signal } = this;
     await this.#create(this.#spare, withDirectoryOf(old, old.labels), moveId);
     await this.#copy(name, this.#spare);
-    // `aside` is the name for the old copy. A leader of an older release sends none, and has told its user that the
-    // replaced files will be deleted. So no old copy is reserved then, and the files are deleted with the spare.
-    if (isAsideName(aside) && (await this.#mustKeep(old, keepsReplaced)))
+    if (await this.#mustKeep(old, keepsReplaced))
       await this.#create(aside, oldCopyLabels(`the files of ${name} that a move has replaced`, stack), moveId);
     // The engine removes no volume that a container still mounts, so the containers of earlier tasks go first.
     for (const user of old.users) if (user.isTask) await volumes.removeContainer(user.name, signal);

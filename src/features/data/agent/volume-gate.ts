@@ -81,8 +81,8 @@ export class VolumeGate {
   }
 
   /**
-   * Asks the leader about a volume that is filled from a project's folder. Undefined if the leader runs stock Docker or
-   * an older release, and so does not know the call.
+   * Asks the leader about a volume that is filled from a project's folder. Undefined if the leader runs stock Docker,
+   * and so does not know the call.
    */
   async checkFolder(
     request: Omit<CheckFolderRequest, '$typeName'>,

@@ -4,7 +4,7 @@ import type { Connection } from '../../connection.js';
 
 /**
  * Lists the copies of volumes on all nodes, and what each holds. `ListCopiesRequest` explains the query. Undefined if
- * the leader runs stock Docker or a release before 0.15.0, or if the user's role may not ask.
+ * the leader runs stock Docker, or if the user's role may not ask.
  */
 export async function listCopies(
   { data, call }: Pick<Connection, 'data' | 'call'>,

@@ -36,15 +36,14 @@ export async function listVolumes({ data, call }: Connection, measures: boolean)
   return (await data.listData(measures ? { ageMsMax: 0 } : {}, call).catch(explain)).volumes;
 }
 
-/** Lists the volumes with their sizes, and the old copies on all nodes. An older leader leaves the copies unset. */
+/** Lists the volumes with their sizes, and the old copies on all nodes. */
 export function listVolumesAndCopies({ data, call }: Connection): Promise<ListDataResponse> {
   return data.listData({ ageMsMax: 0, withOldCopies: true }, call).catch(explain);
 }
 
-/** The state of the volume's backups. It is `unknown` if the leader is too old to report it. */
-export function backupStateOf(volume: DataVolume): 'unknown' | 'no job' | 'none by this job' | 'failed' | 'good' {
-  if (volume.backupJob === undefined) return 'unknown';
-  if (volume.backupJob === '') return 'no job';
+/** The state of the volume's backups. */
+export function backupStateOf(volume: DataVolume): 'no job' | 'none by this job' | 'failed' | 'good' {
+  if (!volume.backupJob) return 'no job';
   if (volume.hasBackupFailed) return 'failed';
   return volume.backedUpAt === undefined ? 'none by this job' : 'good';
 }

@@ -1,6 +1,7 @@
 import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
-import { CONTAINERS_ABILITY, hasAbility, SINCE_0_9 } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { baseName, type VolumeInstance } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
@@ -10,7 +11,7 @@ const NODES_AT_ONCE = 32;
 
 interface AskOptions {
   readonly timeoutMs?: number;
-  /** Only these volumes are needed. An older node lists the others too. */
+  /** Only these volumes are needed. */
   readonly names?: readonly string[] | undefined;
 }
 
@@ -37,7 +38,7 @@ export async function askNodes(
       return volumes.map((volume) => ({ ...volume, nodeId }));
     } catch (error) {
       signal.throwIfAborted();
-      const runsProcesses = hasAbility(node, SINCE_0_9) && !hasAbility(node, CONTAINERS_ABILITY);
+      const runsProcesses = runsSwarmd(node) && !hasAbility(node, CONTAINERS_ABILITY);
       if (runsProcesses && isNodeFailure(error, 'unsupported')) answeredNodeIds.add(nodeId);
       else failures.set(nodeId, isSwarmError(error, Code.DEADLINE_EXCEEDED) ? 'it has not answered' : errorText(error));
       return [];

@@ -15,7 +15,6 @@ import {
   type Task,
   type TaskSpec,
   type VolumeMove,
-  type VolumeReport,
 } from '../../../api/index.js';
 import { commandLine, compareTexts, pollUntil, refusal, SwarmError } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
@@ -68,7 +67,7 @@ export async function planDrain(
   const groups: (readonly Source[])[] = [];
   for (const volumes of store.view((tx) => groupsOn(tx, request))) {
     const remotes = volumes.map((volume) => new RemoteVolume(volume, nodeId, deps, signal));
-    groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await examine(from) }))));
+    groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await measured(from) }))));
   }
   const plan = new DrainPlan(request, await deps.trial(signal), deps, signal);
   // The largest volumes are placed first, because small ones still fit into the space that remains.
@@ -165,7 +164,7 @@ class DrainPlan {
     const pairs: CopyPair[] = [];
     for (const { from, source } of sources) {
       const to = new RemoteVolume(from.volume, nodeId, this.deps, this.signal);
-      const pair = { from, source, to, target: await examine(to) };
+      const pair = { from, source, to, target: await measured(to) };
       pairs.push(pair);
       checkSourceAndTarget(from.volume, { name: from.nodeName, state: source }, { name: hostname, state: pair.target });
       checkCopying(pair);
@@ -285,10 +284,6 @@ function checkNoHostDirectory(tx: ReadTransaction, volumes: readonly string[]): 
   if (bound === undefined) return;
   const command = commandLine(moveCommand([...volumes]));
   throw refusal(`volume ${bound} is a directory of the host: copy it to another node yourself, then run ${command}`);
-}
-
-async function examine(remote: RemoteVolume): Promise<VolumeReport> {
-  return measured(remote, await remote.ask({ case: 'inspect', value: true }));
 }
 
 function sizeOf(sources: readonly Source[]): bigint | undefined {

@@ -20,14 +20,10 @@ export type SupplyDeps = Pick<DataDeps, 'store' | 'tunnels' | 'loginFor'>;
 
 type Deps = SupplyDeps & { readonly reportProgress: ReportProgress };
 
-/**
- * The source and the target of a volume's move. `canCheck` is false if the target's release is too old to pull an image
- * on request.
- */
+/** The source and the target of a volume's move. */
 interface ImagePair {
   readonly from: RemoteVolume;
   readonly to: RemoteVolume;
-  readonly target: { readonly canCheck: boolean };
 }
 
 /** An image that the target of a move needs. */
@@ -43,8 +39,6 @@ interface RequiredImage {
 interface SupplyFailure {
   readonly reason: string;
   readonly remedy: string;
-  /** Whether no pull was tried on the target, so that the pull for its task may still succeed. */
-  readonly isUntried?: boolean;
 }
 
 /** A node from which the target may copy an image. */
@@ -75,8 +69,7 @@ export async function bringImages(
       hasLacked = true;
       const failure = await new ImageSupplier(required, pair, deps, signal).run();
       if (failure === undefined) continue;
-      const wouldStopTask = required.isInUse && failure.isUntried !== true;
-      if (wouldStopTask) throw lackOf(required.image, pair.to, failure);
+      if (required.isInUse) throw lackOf(required.image, pair.to, failure);
       missed.add(required.image);
       deps.reportWarning(`${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
     }
@@ -96,7 +89,7 @@ export async function checkImages(pairs: readonly ImagePair[], deps: SupplyDeps,
       seen.add(required.image);
       if (await hasImage(pair.to, required.image)) continue;
       const failure = await new ImageSupplier(required, pair, { ...deps, reportProgress: () => {} }, signal).check();
-      if (failure !== undefined && failure.isUntried !== true) throw lackOf(required.image, pair.to, failure);
+      if (failure !== undefined) throw lackOf(required.image, pair.to, failure);
     }
   }
 }
@@ -121,10 +114,9 @@ export async function supplyImage(
     throw error;
   });
   if (needsNothing) return;
-  const pair = { from, to, target: { canCheck: true } };
   const failure = await new ImageSupplier(
     { image, registryAuth, isInUse: true },
-    pair,
+    { from, to },
     { ...deps, reportProgress: () => {} },
     signal,
   ).run();
@@ -158,9 +150,8 @@ class ImageSupplier {
   /** Undefined if the target has pulled the image. */
   async #pullOrFindSource(): Promise<ImageSource | SupplyFailure | undefined> {
     const { image, registryAuth } = this.required;
-    const { to, target } = this.pair;
+    const { to } = this.pair;
     if (isSwarmImage(image)) return this.#fromManagers();
-    if (!target.canCheck) return this.#fromSource('runs an earlier swarmd, which cannot pull it beforehand');
     this.deps.reportProgress(`pulling image ${image} on ${to.nodeName}`);
     const value = (await this.deps.loginFor(image, this.signal)) ?? registryAuth;
     const { exists, pullError } = await to.ask({ case: 'pullImage', value }, image);
@@ -189,17 +180,16 @@ class ImageSupplier {
    */
   async #fromSource(reason: string): Promise<ImageSource | SupplyFailure> {
     const { image } = this.required;
-    const { from, to, target } = this.pair;
+    const { from, to } = this.pair;
     const [source, targetNode] = this.deps.store.view((tx) => [from, to].map(({ nodeId }) => tx.get('node', nodeId)));
     const pull = `pull it on ${to.nodeName}, or store a login with swarmctl registry login`;
     const remedy = `${pull}, or send your own with ${commandLine(argv`swarmctl image push ${image}`)}`;
     // An image that is named by its digest cannot be copied, because `docker save` loses that digest.
-    if (image.includes('@')) return { reason, remedy: pull, isUntried: !target.canCheck };
+    if (image.includes('@')) return { reason, remedy: pull };
     const [sourceArchitecture, targetArchitecture] = [source, targetNode].map(
       (node) => node?.description?.platform?.architecture,
     );
-    if (sourceArchitecture !== targetArchitecture || !(await hasImage(from, image)))
-      return { reason, remedy, isUntried: !target.canCheck };
+    if (sourceArchitecture !== targetArchitecture || !(await hasImage(from, image))) return { reason, remedy };
     if (isManager(source)) return { from };
     if (isManager(targetNode)) return { reason: `${reason}, and a manager takes no image from a worker`, remedy };
     const wrong = (reason: string): SwarmError => {

@@ -21,7 +21,6 @@ import {
   type LinkedController,
 } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import { hasAbility, SINCE_0_14, SINCE_0_15 } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { asideName, dataRecord, isNodeLost, nodeTrouble, replacementLoss } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
@@ -99,7 +98,6 @@ export class Move {
     const pairs = await checkReadiness(found, this.request, this.deps, this.signal);
     const targetName = pairs[0]?.to.nodeName ?? '';
     this.#warnOfDirectories(targetName);
-    this.#warnOfDeletion(existing, targetName);
     if (existing.length > 0) await this.#judgeReplaced(existing);
     const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
     const abandoned = rethrowWith(`The move is abandoned, and the data stay on ${sources}`);
@@ -140,7 +138,7 @@ export class Move {
     const to = new RemoteVolume(volume, this.request.nodeId, this.deps, this.signal);
     const source = await from.settle(record);
     const target = await to.settle(record);
-    if (source.canCheck) await checkSourceOfMove(record, this.deps, this.signal);
+    await checkSourceOfMove(record, this.deps, this.signal);
     checkSourceAndTarget(volume, { name: from.nodeName, state: source }, { name: to.nodeName, state: target });
     return { from, to, source, target };
   }
@@ -165,26 +163,14 @@ export class Move {
     }
   }
 
-  #warnOfDeletion(replaced: readonly string[], to: string): void {
-    const node = this.deps.store.view((tx) => tx.get('node', this.request.nodeId));
-    if (replaced.length === 0 || (node !== undefined && hasAbility(node, SINCE_0_14))) return;
-    this.deps.reportWarning(`${to} runs an earlier swarmd, which deletes the replaced files even if they have changed`);
-  }
-
   /** Finds out what the target holds in the volumes that the move replaces, and warns if that is more than others do. */
   async #judgeReplaced(volumes: readonly string[]): Promise<void> {
-    const { store, copies: finder, reportLosses } = this.deps;
+    const { copies: finder, reportLosses } = this.deps;
     const { nodeId } = this.request;
     const { copies } = await finder.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, this.signal);
     const replaced = copies.filter((copy) => copy.nodeId === nodeId && copy.name === copy.volume);
     this.#contained = replaced.filter(({ standing }) => standing === CopyStanding.CONTAINED).map(({ name }) => name);
-    const node = store.view((tx) => tx.get('node', nodeId));
-    const canKeep = node !== undefined && hasAbility(node, SINCE_0_14);
-    // A node of release 0.14.0 deletes an unchanged copy, whether or not another still contains it.
-    const canKeepUnchanged = node !== undefined && hasAbility(node, SINCE_0_15);
-    const isKept = ({ instance }: (typeof replaced)[number]): boolean =>
-      instance?.details?.otherWrites === 'none' ? canKeepUnchanged : canKeep;
-    reportLosses(replaced.flatMap((copy) => replacementLoss(copy, isKept(copy)) ?? []));
+    reportLosses(replaced.flatMap((copy) => replacementLoss(copy) ?? []));
   }
 
   #copyRequestFor({ from, source, target }: CopyPair): VolumeCopy {

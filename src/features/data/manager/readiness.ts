@@ -30,10 +30,9 @@ export async function checkReadiness(
   signal: AbortSignal,
 ): Promise<readonly CopyPair[]> {
   const pairs: CopyPair[] = [];
-  for (const pair of found) {
-    const { from, to } = pair;
+  for (const { from, to } of found) {
     deps.reportProgress(`checking ${from.volume} on ${from.nodeName} and ${to.nodeName}`);
-    const [source, target] = await Promise.all([measured(from, pair.source), measured(to, pair.target)]);
+    const [source, target] = await Promise.all([measured(from), measured(to)]);
     pairs.push({ from, to, source, target });
     checkCopying({ from, to, source, target });
   }
@@ -43,7 +42,7 @@ export async function checkReadiness(
   if (!ignoreRoom) checkFreeSpace(pairs, last);
   const hasBrought = await bringImages(pairs, deps, signal);
   // The free space is checked again, because the new images are usually on the same disk as the volumes.
-  if (hasBrought && !ignoreRoom) checkFreeSpace(pairs, { to: last.to, target: await measured(last.to, last.target) });
+  if (hasBrought && !ignoreRoom) checkFreeSpace(pairs, { to: last.to, target: await measured(last.to) });
   return pairs;
 }
 
@@ -54,19 +53,13 @@ export function canCopyLive({ source, target }: CopyPair): boolean {
 
 function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readonly string[] {
   if (report.canCopyLive === true) return [];
-  const reason =
-    report.canCopyLive === undefined
-      ? `${nodeName} runs an earlier swarmd`
-      : `swarmd on ${nodeName} has no direct access to the files of its volumes`;
+  const reason = `swarmd on ${nodeName} has no direct access to the files of its volumes`;
   return [`${reason}, so the tasks are stopped for the whole copy`];
 }
 
-/**
- * Asks the node for the volume's size and the free disk space. For a node whose release is too old to measure, it
- * returns `state`, the node's earlier report.
- */
-export async function measured(remote: RemoteVolume, state: VolumeReport): Promise<VolumeReport> {
-  return state.canCheck ? { ...(await remote.ask({ case: 'measure', value: true })), canCheck: true } : state;
+/** Asks the node for the volume's state and size, and for the free disk space. */
+export function measured(remote: RemoteVolume): Promise<VolumeReport> {
+  return remote.ask({ case: 'measure', value: true });
 }
 
 /** Refuses a volume whose files cannot be copied exactly, or if the target's existing volume cannot be set aside. */
@@ -90,15 +83,13 @@ export function checkCopying({ from, to, source, target }: CopyPair): void {
 
 /** Warnings about what the nodes cannot check or do. None of it forbids the move. */
 function warningsAbout({ from, to, source, target }: CopyPair): readonly string[] {
-  const runsEarlierRelease = ({ nodeName }: RemoteVolume): string =>
-    `${nodeName} runs an earlier swarmd, so its files, its free space and userns-remap are not checked`;
   const cannotSeeDisk = ({ nodeName }: RemoteVolume): string =>
     `swarmd on ${nodeName} cannot see the disk of its engine, so`;
   const ofSource = `${cannotSeeDisk(from)} the size is not checked, and the copy is compared only with what that engine sends`;
   const ofTarget = `${cannotSeeDisk(to)} free space is not checked`;
   const warnings: string[] = [];
-  if (source.copyBytes === undefined) warnings.push(source.canCheck ? ofSource : runsEarlierRelease(from));
-  if (target.freeBytes === undefined) warnings.push(target.canCheck ? ofTarget : runsEarlierRelease(to));
+  if (source.copyBytes === undefined) warnings.push(ofSource);
+  if (target.freeBytes === undefined) warnings.push(ofTarget);
   return [...warnings, ...outageWarning(from, source), ...outageWarning(to, target)];
 }
 

@@ -75,7 +75,7 @@ function recordAfterSpreading(
   nowMs: number,
 ): DataRecord | 'none' | 'still spread' {
   const { volume, single } = spread;
-  // A user has assigned the volume to a node, or an older leader has recorded it.
+  // A user has assigned the volume to a node.
   if (dataRecord(tx, volume) !== undefined) return 'none';
   const [inUse, ...alsoInUse] = nodesUsing(tx, volume);
   // Several nodes are in use until the orchestrator has removed the other replicas.

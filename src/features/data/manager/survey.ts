@@ -122,7 +122,7 @@ export class VolumeSurvey {
       const home = new RemoteVolume(record.volume, record.nodeId, this.deps, signal);
       const report = await home.ask({ case: question, value: true });
       // The listing also checks that this is the recorded volume. Otherwise that is checked only when a task starts.
-      if (question === 'inspect' && report.canCheck) await checkHome(record, this.deps, signal);
+      if (question === 'inspect') await checkHome(record, this.deps, signal);
       return report;
     };
     try {

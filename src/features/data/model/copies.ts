@@ -156,7 +156,7 @@ function heirOf(copy: FoundCopy, family: Family): FoundCopy | undefined {
         former?.lineId === lineId && BREAKS.includes(former.departure?.cause) && instance !== undefined,
     );
   }
-  // The move is from an earlier release, or its record is gone. Only a volume that a move has created can be the heir.
+  // The record does not know this move. Only a volume that a move has created can be the heir.
   if (copy.departure?.isDiscontinued === true || hasBreakSince(copy, family)) return undefined;
   if (record?.earlierNodeIds.includes(copy.nodeId) === true)
     return current?.instance?.labels[DATA_MOVE_LABEL] === record.moveId ? current : undefined;

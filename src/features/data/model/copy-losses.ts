@@ -68,14 +68,10 @@ export function lossOf(
   });
 }
 
-/**
- * The warning that a move is about to replace a copy.
- * @param isKept whether the node can set the copy's files aside. Those in a folder of the host stay where they are.
- */
-export function replacementLoss(copy: DataCopy, isKept: boolean): DataLoss | undefined {
+/** The warning that a move is about to replace a copy. The files in a folder of the host stay where they are. */
+export function replacementLoss(copy: DataCopy): DataLoss | undefined {
   if (copy.directory !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
-  if (isKept) return lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside');
-  return lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted');
+  return lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside');
 }
 
 /** What must happen before copies that are out of reach can be used, such as `when node1 is back`. */

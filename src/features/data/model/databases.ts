@@ -112,7 +112,7 @@ export function databaseAt(target: string): Database | undefined {
 
 /**
  * The kind of database whose server has started on the volume. Undefined until a server has started there under a
- * leader that stores this in the record, which stock Docker and older releases do not.
+ * leader that stores this in the record, which stock Docker does not.
  */
 export function databaseOf(record: DataRecord): Database | undefined {
   return databaseNamed(record.database);

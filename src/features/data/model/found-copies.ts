@@ -220,7 +220,7 @@ function unusedCopy(instance: VolumeInstance, record: DataRecord | undefined): F
     formers.find((one) => isAt(one, instance) && (mayBeRecorded || one.departure?.cause === CopyCause.SCALING));
   const recordedDeparture = record !== undefined && isStampAhead(record, instance) ? undefined : former?.departure;
   const stored = recordedDeparture ?? instance.departure ?? departure(CopyCause.UNKNOWN, undefined);
-  // Only the source of a move gets a fingerprint, so that proves a move which an earlier release has not recorded.
+  // Only the source of a move gets a fingerprint, so that proves a move that the record does not know.
   const otherWrites = details?.otherWrites ?? 'unknown';
   const hasFingerprint = movedTo !== '' && otherWrites !== 'unknown';
   const hasMoved = stored.cause === CopyCause.MOVE || (stored.cause === CopyCause.UNKNOWN && hasFingerprint);

@@ -1,6 +1,6 @@
 // The nodes of a replicated group's members. A member keeps the node of its volumes while it does not run.
 import { isOnNode, isRunnable, nameOf, type Node, type Service } from '../../../api/index.js';
-import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { servicesGroupedWith } from '../../../specs/groups.js';
 import { fellowMembers, memberCount, memberOf } from '../../../specs/members.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
@@ -63,7 +63,7 @@ export function freeNodes(tx: ReadTransaction, service: Service): readonly Node[
   return tx
     .find('node', by.all())
     .filter((node) => !taken.has(node.id) && nodeTrouble(node) === undefined)
-    .filter((node) => hasAbility(node, SINCE_0_11) && check.fits(service, node));
+    .filter((node) => runsSwarmd(node) && check.fits(service, node));
 }
 
 function placesIn(tx: ReadTransaction, service: Service): readonly MemberPlace[] {

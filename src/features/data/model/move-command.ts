@@ -1,7 +1,7 @@
 // Builds the `swarmctl data move` that messages advise.
 import type { DataRecord, Node } from '../../../api/index.js';
 import { argv, type Argv } from '../../../base/index.js';
-import { hasAbility, SINCE_0_15 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { isAt } from './former-copies.js';
 
 /**
@@ -17,10 +17,9 @@ export function moveCommand(volumes: readonly string[], to = 'NODE', replaced: r
 
 /**
  * The volumes that have left a copy on the node, and for which `--replace` can be advised without a look at that copy.
- * An older swarmd may delete files that no other copy has, so it gets no such advice.
  */
 export function replaceableOn(node: Node | undefined, records: readonly DataRecord[]): readonly string[] {
-  if (node === undefined || !hasAbility(node, SINCE_0_15)) return [];
+  if (node === undefined || !runsSwarmd(node)) return [];
   const hasOldCopy = (record: DataRecord): boolean => {
     const former = record.formerCopies.find((copy) => isAt(copy, { nodeId: node.id, name: record.volume }));
     return former === undefined ? record.earlierNodeIds.includes(node.id) : !former.isDeleted;

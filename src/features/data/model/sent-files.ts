@@ -50,7 +50,7 @@ export interface SentFile {
   readonly gid?: number;
   /** The modification time. Without it, a file gets the current time. */
   readonly changedMs?: number;
-  /** Whether git tracks the file. Archives from release 0.11.0 lack this field, so for their files it is unknown. */
+  /** Whether git tracks the file. Unknown if a stored archive lacks this field. */
   readonly isTracked?: boolean;
   /** Whether the user has asked with `send: always` that every deployment sends this file. */
   readonly isForced?: boolean;

@@ -7,7 +7,7 @@ const SLOTS_MAX = 1_000;
 
 /**
  * The slots that a service with a volume for each slot has at this number of replicas. It keeps the lowest slots of its
- * tasks, and then fills the gaps. There are gaps if stock Docker or an earlier release has scaled the service down.
+ * tasks, and then fills the gaps. There are gaps if stock Docker has scaled the service down.
  */
 export function slotsAt(replicas: number, tasks: readonly Task[]): readonly bigint[] {
   const byNumber = (a: bigint, b: bigint): number => Number(a - b);

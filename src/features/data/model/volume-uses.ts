@@ -140,7 +140,7 @@ function isKnownServer(service: Service): boolean {
 
 /**
  * Whether the volume may have been written to. The tasks on its node are checked too, because the record may not show
- * it if it is from an earlier release, or if the node runs stock Docker.
+ * it if the node runs stock Docker.
  */
 function hasFiles(tx: ReadTransaction, record: DataRecord): boolean {
   if (record.isLeft || !record.isNew || databaseOf(record) !== undefined) return true;

@@ -64,7 +64,7 @@ export async function keptVolumes(connection: Connection, removal: Removal): Pro
   const kept = [...(byVolume?.keys() ?? known)].map((name): KeptVolume => {
     const copies = byVolume?.get(name);
     const record = records.find((one) => one.name === name);
-    // Under an older leader, only the record and the tasks tell where the files are.
+    // Under a stock leader, only the record and the tasks tell where the files are.
     const places =
       copies?.filter((copy) => copy.standing === CopyStanding.CURRENT || holdsLatestFiles(copy)) ??
       (record === undefined ? tasks.filter((task) => localVolumesOf(task).includes(name)) : [record]);

@@ -62,7 +62,7 @@ export async function removeStack(connection: Connection, stack: string, report:
   const volumes = await keptVolumes(connection, { stack, services, tasks, others });
   if (services.length + payloadsAndNetworks.size === 0 && !tasks.some(isOnNode))
     await report({ kind: 'nothing-to-remove' });
-  // A one-off command runs as a job that is derived from a service. An older leader does not remove that job together
+  // A one-off command runs as a job that is derived from a service. A stock leader does not remove that job together
   // with the service, so it is removed here.
   const oneOffJobs = all.filter((job) => oneOffOf(job.spec?.annotations) !== undefined && !others.includes(job));
   const serviceRemovalList = serviceRemovals(connection, [...oneOffJobs, ...services]);
@@ -74,7 +74,7 @@ export async function removeStack(connection: Connection, stack: string, report:
 }
 
 /**
- * Throws unless the user's role allows all the removals, so that no stack is left half removed. An older manager lacks
+ * Throws unless the user's role allows all the removals, so that no stack is left half removed. A stock manager lacks
  * this check: the function then passes, and each forbidden removal is refused later.
  */
 async function checkRights(connection: Connection, stack: string, removals: readonly Removal[]): Promise<void> {

@@ -101,8 +101,8 @@ function withFinalGroup(tx: ReadTransaction, step: PlannedStep): PlannedStep {
 }
 
 /**
- * Adds the results of the checks to a step. Older clients do not read `risks`, so each risk is also put into
- * `plan.warnings` or `volumeSwitches`, which they do show.
+ * Adds the results of the checks to a step. Each risk is also put into `plan.warnings` or `volumeSwitches`, because
+ * `--json` shows those.
  */
 function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
   const volumeSwitches = own

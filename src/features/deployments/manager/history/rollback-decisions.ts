@@ -81,7 +81,7 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
     const changed = new Set([...plan.changed.map(({ now }) => now), ...plan.created].map(nameOf));
     const restored = servicesIn(target).filter((each) => (fixesCause ? changed : names).has(nameOf(each)));
     // Skip a revision whose specs are known to crash. The stack's status may lack the crashes from a time when the
-    // leader ran an older release. Every leader keeps the task history, so that is asked too.
+    // leader ran stock Docker. Every leader keeps the task history, so that is asked too.
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     if (isBroken(view, service) && !fixesCause) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };

@@ -6,8 +6,8 @@ import { afterNames, isCleared } from '../../../start-order/model/index.js';
 import { madeByItself, type AutomaticCause } from '../../../automation/model/index.js';
 
 /**
- * The suffix of a rollback's reason if the service must still wait for its start order. Do not change the text: a
- * leader of release 0.9.0 looks for it.
+ * The suffix of a rollback's reason if the service must still wait for its start order. Do not change the text: it
+ * is all that remains after a stock manager has dropped the typed note.
  */
 const NOT_EXEMPT = '; the start order applies';
 
