@@ -17,7 +17,7 @@ import {
 } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, listOf, refusal, SwarmError } from '../../../base/index.js';
 import { CrashWatch } from '../../../features/backups/client/crash-watch.js';
-import { restoreCopy } from '../../../features/backups/client/older-leader.js';
+import { restoreCopy } from '../../../features/backups/client/stock-leader.js';
 import { awaitRestore, planRestore, startRestore } from '../../../features/backups/client/restore.js';
 import { stacksWithVolumes } from '../../../features/backups/client/stack-volumes.js';
 import { isVolumeName } from '../../../features/data/model/index.js';
@@ -134,7 +134,7 @@ async function restoreVolumes(session: Session, volumes: readonly string[], flag
   });
   if (flags.all === true) return restoreStacks(session, request, flags);
   const plan = await planRestore(session, request).catch(unlessUnknown);
-  if (plan?.restore === undefined) return underOlderLeader(session, request, node);
+  if (plan?.restore === undefined) return underStockLeader(session, request, node);
   const { restore } = plan;
   if (restore.state === Restore_State.PLANNED) await agree(session, plan, restore, flags);
   if (restore.volumes.length === 0) return nothingToDo(session, request);
@@ -340,7 +340,7 @@ async function cancel(session: Session, volumes: readonly string[], stack: strin
   }
 }
 
-async function underOlderLeader(session: Session, request: RestoreRequest, node: Node | undefined): Promise<void> {
+async function underStockLeader(session: Session, request: RestoreRequest, node: Node | undefined): Promise<void> {
   const { volumes, copy, snapshot: id, from, repository } = request;
   if (request.mode !== RestoreMode.COPY || node === undefined) throw refusal(OLDER_LEADER);
   await restoreCopy(session, { volume: volumes[0] ?? '', copy, node, id, from, repository }, (event) => {

@@ -2,7 +2,7 @@ import { Option } from 'commander';
 
 import { minuteText, msFromTimestamp, type BackupTests } from '../../../api/index.js';
 import { humanSize, oneLine } from '../../../base/index.js';
-import { readRepository } from '../../../features/backups/client/older-leader.js';
+import { readRepository } from '../../../features/backups/client/stock-leader.js';
 import {
   hasOnlyFilesTested,
   isOfSwarm,

@@ -54,8 +54,8 @@ export async function planDeployment(
     };
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED) || wanted.adoption !== undefined) throw error;
-    const { planForOlderLeader } = await import('./older-leader.js');
-    return withClientSideChecks(connection, wanted, await planForOlderLeader(connection, wanted, random));
+    const { planForStockLeader } = await import('./stock-leader.js');
+    return withClientSideChecks(connection, wanted, await planForStockLeader(connection, wanted, random));
   }
 }
 

@@ -35,7 +35,7 @@ const { CREATED, UPDATED, REMOVED } = DeployedService_Change;
  * plans on a copy of the swarm, makes the changes one by one, and judges their progress. The deployment's record exists
  * only in the client's memory.
  */
-export async function planForOlderLeader(
+export async function planForStockLeader(
   connection: Connection,
   wanted: StackToPlan,
   random: Random,
