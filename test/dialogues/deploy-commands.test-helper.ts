@@ -51,7 +51,7 @@ export class DialogueStack {
   /** swarmctl with the command `deploy`, which continues where `stack deploy` has read its project. */
   program(world: World): Program {
     const program = swarmctlProgram(world);
-    const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--take-over'), new Option('--plan')];
+    const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--replace-running'), new Option('--plan')];
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
       const plan = () => planDeployment(session, { stack: this.name, declared, claims: {} }, world.files.random);

@@ -8,6 +8,7 @@ export const SPELLINGS_HEADING = 'Other spellings:';
 /** One idea has one flag. Every command that has the flag on the left also accepts the one on the right. */
 const SPELLINGS: Readonly<Record<string, string>> = {
   '--plan': '--dry-run',
+  '--replace-running': '--take-over',
   '--to <node>': '--node <node>',
   '--to <nodes>': '--node <nodes>',
   '--label-add <key=value>': '--add-label <list>',

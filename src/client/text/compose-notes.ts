@@ -40,7 +40,7 @@ function textOf(event: Exclude<ComposeEvent, { kind: 'send-progress' }>): Told |
     case 'takeover-planned': {
       const { project, differences } = event;
       const ending = differences.length > 0 ? 'with these differences:' : 'with the same images and settings';
-      return [`the stack takes over ${project}, ${ending}`, ...differences.map(noticeLine)].map(oneLine).join('\n  ');
+      return [`the stack adopts ${project}, ${ending}`, ...differences.map(noticeLine)].map(oneLine).join('\n  ');
     }
     case 'left-behind':
       return [...event.notices, ...event.losses.map(({ text }) => warningNotice(oneLine(text)))];

@@ -19,7 +19,7 @@ export function submitNotes(writer: NoteWriter, stack: string): Report<SubmitEve
       case 'plan-outdated':
         return `${stack} has changed since the plan was made; this is the new plan`;
       case 'waiting-for-turn':
-        return `waiting for ${describeDeployment(writer, event.other)}; --take-over would replace it`;
+        return `waiting for ${describeDeployment(writer, event.other)}; --replace-running would replace it`;
       case 'stopped-waiting':
         return 'swarmctl: stopped waiting; no service was changed';
       case 'answer-lost':

@@ -92,7 +92,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true })("a stack's stored
 
   it("count in a takeover's plan from a clean clone, which stores nothing", async () => {
     const plan = await shell('swarmctl stack deploy shop --adopt --plan');
-    expect(plan).toMatch(/app\/\.env on .*app\/web\.env on .*the takeover stores these variables/);
+    expect(plan).toMatch(/app\/\.env on .*app\/web\.env on .*the adoption stores these variables/);
     expect(plan).not.toMatch(/(changed|emptied|removed) variables/);
     expect(JSON.parse(await shell('swarmctl stack env ls shop --json'))).toEqual([]);
   });

@@ -92,10 +92,10 @@ requires({ ...MACHINES, newestClients: true })('Compose projects on a worker tha
 
   useSteps()("reach each other after the network's owner is taken over first, as the refusals advise", async () => {
     await shell(worker, 'owner', 'docker compose up -d; cd ../guest; docker compose up -d');
-    expect(await adopt('guest', 1)).toContain('take over that project first');
+    expect(await adopt('guest', 1)).toContain('adopt that project first');
     const told = await adopt('owner', 1);
     const [, disconnect = '', recreate = ''] =
-      /run: (.*); then take over the project; then on w1[^:]*: (.*)/.exec(told) ?? [];
+      /run: (.*); then adopt the project; then on w1[^:]*: (.*)/.exec(told) ?? [];
     expect(recreate, told).not.toBe('');
     await shell(worker, '.', disconnect);
     await adopt('owner');

@@ -71,7 +71,7 @@ export const FILE_MOVES: readonly Move[] = [
   ),
   {
     name: 'is disturbed in a deployment',
-    covers: usesIn('stack deploy --file --prune --take-over'),
+    covers: usesIn('stack deploy --file --prune --replace-running'),
     async make(user) {
       user.redeployLater();
       await user.disturb(user.start(`${await user.deployment(newVersion(user))} --verbose`), [/service \w+: /]);

@@ -76,7 +76,7 @@ export class Shell {
       await showPlan(session, STACK, planned.plan);
       return { planned };
     };
-    const flags = { yes: true, takeOver, ...(timeout !== undefined && { timeout }) };
+    const flags = { yes: true, replaceRunning: takeOver, ...(timeout !== undefined && { timeout }) };
     const sent = await submitAgreed(session, { stack: STACK, order: await newOrder(session, world), flags, agree });
     await followStack(session, sent);
   }

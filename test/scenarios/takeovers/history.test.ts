@@ -45,7 +45,7 @@ it('tells of a takeover, its variables, a move, and the way back to Compose', as
   expect(lines.join()).not.toContain('sesame');
   expect(lines).toMatchInlineSnapshot(`
     [
-      "ok: takeover of the Compose project app0 as shop0 succeeded: changes: shop0_db, shop0_web",
+      "ok: adoption of the Compose project app0 as shop0 succeeded: changes: shop0_db, shop0_web",
       "note: variables update shop0: set SMTP_KEY",
       "ok: volume app0_pg was moved from w2 to w3",
       "ok: volume app0_pg was moved from w3 to w2",
@@ -62,9 +62,9 @@ it('tells of a failed takeover, also after another one and a restart of the lead
   const lines = await linesOf('app0');
   expect(lines).toMatchInlineSnapshot(`
     [
-      "failed: takeover of the Compose project app0 failed, and went back to Compose: app0_web failed; changes: app0_db, app0_web",
+      "failed: adoption of the Compose project app0 failed, and went back to Compose: app0_web failed; changes: app0_db, app0_web",
       "note: the stack app0 was removed",
-      "ok: takeover of the Compose project app0 succeeded: changes: app0_db, app0_web",
+      "ok: adoption of the Compose project app0 succeeded: changes: app0_db, app0_web",
     ]
   `);
   const { manager } = swarm.cluster;

@@ -106,7 +106,7 @@ describe('a container without a service in the files', () => {
     const { swarm, deploy } = await begin(live);
     const file = swarm.checkOut(checkoutWith(written, 'store'));
     const { text } = await swarm.run(`stack deploy shop --adopt=app0 --plan --file ${file}`);
-    expect(text.replaceAll(/\s+/g, ' ')).toContain('if store is its new name, keep db for the takeover');
+    expect(text.replaceAll(/\s+/g, ' ')).toContain('if store is its new name, keep db for the adoption');
     await swarm.cluster.wait(swarm.compose('w2').stop(swarm.container('w2', 'db')?.id ?? ''));
     const said = await deploy(written, '--adopt=app0 --plan', 'store');
     expect(/warning: app0_pg on w2 .* store starts without it, although app0-db-1 has it/.test(said)).toBe(isLeft);

@@ -192,7 +192,7 @@ it.each([
 ])('gives up a stack that hangs, and refuses other deployments meanwhile: %j', async (limit, ms) => {
   const { cluster, answer, deploy, record, untilEnd } = await begin({ prepareMs: 3_600_000 }, limit);
   await cluster.wait(answer);
-  expect(await cluster.wait(deploy('two', false))).toContain('is still taking over');
+  expect(await cluster.wait(deploy('two', false))).toContain('is still adopting');
   expect(await untilEnd(ms + 15_000)).toEqual(AS_BEFORE);
   expect(record()?.reason).toContain('did not come up in time');
 });

@@ -69,7 +69,7 @@ it.each([
     const { code, prose } = await deploy('--adopt', checkoutOf({ tag: CRASHING_TAG }));
     expect(code).toBe(1);
     expect(prose).toMatch(new RegExp(`warning: app0-web-1 ${text}.*stopping the Compose project`));
-    expect(prose).toMatch(/app0 run again app0-web-1 was .* before the takeover too/);
+    expect(prose).toMatch(/app0 run again app0-web-1 was .* before the adoption too/);
   },
 );
 
@@ -120,5 +120,5 @@ it('prints at most three lines if a later deployment changes nothing', async () 
 
 it('tells a user who follows an interrupted takeover that it has not begun', async () => {
   const { swarm } = await begin('well');
-  expect((await swarm.run('stack follow app0')).text).toContain('no deployment or takeover has begun');
+  expect((await swarm.run('stack follow app0')).text).toContain('no deployment or adoption has begun');
 });

@@ -5,7 +5,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   'stack deploy': {
     'Build and deploy the project in this directory, as the stack shop': 'shop',
     'Only show what would change': 'shop --plan',
-    'Take over the project that runs under Compose, with its data': 'shop --adopt',
+    'Adopt the project that runs under Compose, with its data': 'shop --adopt',
     'Deploy from CI, with a second file': 'shop --yes -f compose.yaml -f prod.yaml',
     'Deploy a copy that expires after three days': 'shop-pr-12 --preview 3d',
     'Back up its volumes before the migrations run': 'shop --backup',

@@ -24,7 +24,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         repeatedOption('--env-file <path>', 'environment file instead of .env; may be repeated'),
         new Option(
           '--adopt [project]',
-          'take over the running Compose project with its data; start it again if the stack fails',
+          'adopt the running Compose project with its data; start it again if the stack fails',
         ).conflicts(['print', 'composeFile']),
         new Option(
           '--large-files <choice>',
@@ -45,7 +45,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         ),
         new Option('--with-registry-auth', "send this machine's registry logins to the swarm"),
         new Option('-y, --yes', 'do not prompt for confirmation; required without a terminal'),
-        new Option('--take-over', 'replace a deployment of the stack that still runs, instead of waiting for it'),
+        new Option('--replace-running', 'replace a deployment of the stack that still runs, instead of waiting for it'),
         ...WAIT_OPTIONS(),
         new Option('--plan', 'only show what would change, and where tasks would go; builds nothing'),
         showValuesOption(),

@@ -200,7 +200,7 @@ async function follow(session: Session, name: string): Promise<void> {
     const stack = await readStack(session, name).catch(ignoreMissing);
     const text =
       stack === undefined
-        ? `stack ${name} not found: no deployment or takeover has begun; if you have interrupted one, run it again`
+        ? `stack ${name} not found: no deployment or adoption has begun; if you have interrupted one, run it again`
         : `stack ${name} has no recorded deployment: swarmctl stack deploy makes one; see its tasks with stack ps`;
     throw new SwarmError(Code.NOT_FOUND, text);
   }

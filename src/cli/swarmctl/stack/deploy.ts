@@ -51,7 +51,7 @@ export async function deployProject(
     throw error;
   };
   const offer = (found: FoundProject) =>
-    agrees(session, oneLine(`Plan to take over ${describeProject(found)}, with its data?`));
+    agrees(session, oneLine(`Plan to adopt ${describeProject(found)}, with its data?`));
   const request = { stack, flags: { ...flags, timeoutMs }, review, offerTakeover: asks ? offer : undefined };
   const send = async () => {
     const deps = composeDeps(

@@ -12,7 +12,7 @@ import { composeLines } from './takeover-results.js';
 
 const { ADOPTED, FINISHING, REVERTING } = Takeover_State;
 
-export const CONTINUES = 'the swarm ends the takeover by itself, and starts Compose again if it fails';
+export const CONTINUES = 'the swarm ends the adoption by itself, and starts Compose again if it fails';
 
 const UNLESS_BEGUN = "if it had not begun, Compose's containers were not touched";
 
@@ -71,7 +71,7 @@ export async function tellOldCopies(session: Session, takeover: Takeover): Promi
 export async function awaitEarlierTakeover(session: Session, stack: string): Promise<void> {
   const earlier = await readTakeover(session, stack);
   if (earlier === undefined || !isUnderWay(earlier)) return;
-  await session.report.note(`waiting for the end of an earlier takeover by ${stack}`);
+  await session.report.note(`waiting for the end of an earlier adoption by ${stack}`);
   const ended = await followTakeover(session, stack, () => undefined);
   if (ended.reason === '') return;
   await session.report.failure(new Failure(`it has failed: ${ended.reason}`, await aftermathOf(session, stack, ended)));

@@ -29,7 +29,7 @@ function sendClaiming(isOutdated: PlannedDeployment['isOutdated']): Promise<unkn
   };
   const agree = async () => ({ planned, claims: [{ volumes: ['pg'], nodeId: 'node1', node: 'alpha' }] });
   const order = create(DeploymentOrderSchema);
-  return submitAgreed(session, { stack: 'shop', order, flags: { yes: true, takeOver: true }, agree });
+  return submitAgreed(session, { stack: 'shop', order, flags: { yes: true, replaceRunning: true }, agree });
 }
 
 it('names the volumes that it has assigned if the deployment is then refused', async () => {

@@ -11,7 +11,7 @@ import type { Session } from '../session.js';
 
 export interface SubmitFlags extends WaitFlags {
   readonly yes?: boolean;
-  readonly takeOver?: boolean;
+  readonly replaceRunning?: boolean;
 }
 
 export function noteWriter({ clock, command, report }: Session): NoteWriter {
@@ -22,12 +22,12 @@ export async function submitAgreed(
   session: Session,
   { flags, ...rest }: Pick<Submission, 'stack' | 'order' | 'agree' | 'backUp'> & { readonly flags: SubmitFlags },
 ): Promise<Following> {
-  const how = { takeOver: flags.takeOver === true, asks: flags.yes !== true };
+  const how = { takeOver: flags.replaceRunning === true, asks: flags.yes !== true };
   try {
     return await submitDeployment(session, { ...rest, ...how }, submitNotes(noteWriter(session), rest.stack));
   } catch (error) {
     if (!(error instanceof StackBusy)) throw error;
     const text = `gave up waiting for ${describeDeployment(session, error.other)}, and changed no service`;
-    throw new SwarmError(error.code, `${text}: add --take-over to replace it`);
+    throw new SwarmError(error.code, `${text}: add --replace-running to replace it`);
   }
 }

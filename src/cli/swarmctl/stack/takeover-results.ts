@@ -44,7 +44,7 @@ function containerLines(takeover: Takeover, hostname: string): readonly string[]
   const asBefore = (saved?.containers ?? []).flatMap(({ name, trouble: before }) =>
     before === NO_TROUBLE
       ? []
-      : `${name} was ${before === UNHEALTHY ? 'unhealthy' : 'restarting'} before the takeover too`,
+      : `${name} was ${before === UNHEALTHY ? 'unhealthy' : 'restarting'} before the adoption too`,
   );
   return [`${containers} run again`, ...asBefore];
 }

@@ -35,13 +35,13 @@ export async function followTakeover(
   const hideValues = withoutValues(connection, stack);
   for (let lastWithoutTroubleMs = clock.monotonicMs(); ; await sleep(clock, POLL_MS, signal)) {
     const { takeover: read } = await withRetries(connection, () => adoptions.getTakeover({ stack }, call));
-    if (read === undefined) throw refusal(`the leader knows no takeover by ${stack}`);
+    if (read === undefined) throw refusal(`the leader knows no adoption by ${stack}`);
     const takeover = await hideValues(read);
     await report(takeover);
     if (takeover.trouble === '') lastWithoutTroubleMs = clock.monotonicMs();
     if (!isUnderWay(takeover) || clock.monotonicMs() - lastWithoutTroubleMs >= TROUBLE_MS_MAX) return takeover;
     if (connection.timeLimit.leftMs === 0)
-      throw new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting for the takeover by ${stack}`);
+      throw new SwarmError(Code.DEADLINE_EXCEEDED, `gave up waiting for the adoption by ${stack}`);
   }
 }
 

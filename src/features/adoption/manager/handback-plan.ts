@@ -275,7 +275,7 @@ function notesOn(tx: ReadTransaction, { adopted, volumes }: StackData, deps: Pla
     ),
     ...(adopted?.images ?? []).map(
       ({ service, written, image }) =>
-        `the takeover kept ${service} on ${image}, but Compose starts the image that ${written} names on its node: check that it is not an older version`,
+        `the adoption kept ${service} on ${image}, but Compose starts the image that ${written} names on its node: check that it is not an older version`,
     ),
   ];
 }

@@ -112,7 +112,7 @@ it('delivers nothing for a plan', async () => {
 it.each<[string, () => unknown]>([
   ['stack shop has service shop_web', () => addService('shop')],
   [
-    'is still taking over',
+    'is still adopting',
     () => store.update((tx) => takeovers.put(tx, random, create(TakeoverSchema, { request: { project: PROJECT } }))),
   ],
   [

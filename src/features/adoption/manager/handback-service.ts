@@ -55,7 +55,7 @@ async function askNodesAndPlan(stack: string, { deps }: SharedData, signal: Abor
   if (stack === '') throw invalid('stack: must not be empty');
   const takeover = deps.store.view((tx) => takeovers.get(tx, stack));
   if (takeover !== undefined && isUnderWay(takeover))
-    throw refusal(`stack ${stack} is still taking over its project: wait until that has ended`);
+    throw refusal(`stack ${stack} is still adopting its project: wait until that has ended`);
   const nodeIds = deps.store.view((tx) => [
     ...recordsOfStack(tx, stack).flatMap(nodesIn),
     adoptedProjects.get(tx, stack)?.nodeId ?? '',

@@ -41,7 +41,7 @@ export function verdictOn(
   { waitedMs, stalledMs }: { readonly waitedMs: number; readonly stalledMs: number },
 ): Verdict | undefined {
   if (deployment === undefined)
-    return { state: REVERTING, reason: reason || 'the takeover was interrupted, or the stack was removed' };
+    return { state: REVERTING, reason: reason || 'the adoption was interrupted, or the stack was removed' };
   if (deployment.state === Deployment_State.SUCCEEDED) return { state: FINISHING, reason: '' };
   if (deployment.state > Deployment_State.SUCCEEDED) return { state: REVERTING, reason: deployment.reason };
   const timeoutMs = request?.timeoutMs ?? 0;
@@ -132,7 +132,7 @@ function stuckRemedy(tx: ReadTransaction, nodeId: string) {
   if (nodeTrouble(tx.get('node', nodeId)) !== 'down') return remedy('fix that on the node; the swarm keeps trying');
   return remedy(
     `bring ${nodeName(tx, nodeId)} back; the swarm keeps trying`,
-    'or, if it is lost for good, end the takeover with',
+    'or, if it is lost for good, end the adoption with',
     argv`swarmctl node rm ${nodeId}`,
   );
 }

@@ -119,7 +119,7 @@ it('deploys nothing if Compose does not stop', async () => {
 
 it('refuses another deployment before the takeover is stored', async () => {
   const takeover = deploy();
-  await expect(deploy('none')).rejects.toThrow('is still taking over');
+  await expect(deploy('none')).rejects.toThrow('is still adopting');
   await takeover;
 });
 
@@ -128,8 +128,8 @@ it.each([SWITCHING, REVERTING])('refuses deployments and moves while Compose may
   await store.update((tx) => putDataRecord(tx, random, create(DataRecordSchema, { volume: 'own', stack: 'shop' })));
   const move = (volume: string) => () =>
     store.view((tx: ReadTransaction) => adoptedVolumes.checkMayLeave(tx, volume, 'w2'));
-  await expect(deploy('none')).rejects.toThrow('is still taking over');
-  expect(move('claimed')).toThrow('is still taking over');
-  expect(move('own')).toThrow('is still taking over');
+  await expect(deploy('none')).rejects.toThrow('is still adopting');
+  expect(move('claimed')).toThrow('is still adopting');
+  expect(move('own')).toThrow('is still adopting');
   expect(move('other')).not.toThrow();
 });

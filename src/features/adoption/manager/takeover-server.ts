@@ -51,7 +51,7 @@ export class TakeoverServer implements Component {
         if (!this.#stoppingCompose.has(stack)) await new TakeoverSteps(stack, this.#nodes, this.deps, inner).run();
       },
       onFailure: (stack, _attempts, error) =>
-        log.debug({ stack, error: errorText(error) }, 'cannot end a takeover, will retry'),
+        log.debug({ stack, error: errorText(error) }, 'cannot end an adoption, will retry'),
     });
     for (const takeover of store.view(takeovers.all).filter(isUnderWay)) this.#queue.push(projectOf(takeover).stack);
     return this.#queue.run(signal);
@@ -156,7 +156,7 @@ function checkNoConflictingTakeover(tx: ReadTransaction, { stack, order, adoptio
   if (last !== undefined && isUnderWay(last) && last.state !== Takeover_State.FINISHING)
     throw stillTakingOverError(stack, last);
   if (adoption === undefined) return;
-  if (last?.orderId === order?.id) throw refusal(`this takeover of ${stack} has ended already`);
+  if (last?.orderId === order?.id) throw refusal(`this adoption of ${stack} has ended already`);
   if (servicesOfStack(tx, stack).length > 0) throw refusal(`stack ${stack} exists already: choose another name`);
   for (const other of takeovers.all(tx).filter(isUnderWay).map(projectOf)) {
     const isSame = other.nodeId === adoption.project?.nodeId && other.project === adoption.project.project;

@@ -136,7 +136,7 @@ export class TakeoverSteps {
   async #finish(takeover: Takeover): Promise<void> {
     const { oldCopies } = await this.#askNode(takeover, 'remove');
     await this.#put({ ...takeover, state: ADOPTED, trouble: '', oldCopies });
-    this.deps.log.info({ stack: this.stack }, 'took over a Compose project');
+    this.deps.log.info({ stack: this.stack }, 'adopted a Compose project');
   }
 
   async #revert(takeover: Takeover): Promise<void> {

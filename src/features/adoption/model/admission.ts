@@ -14,7 +14,7 @@ export function checkTakeovers(tx: ReadTransaction, service: Service, before: Se
 /** Makes the error that refuses a change until the stack's takeover has ended. */
 export function stillTakingOverError(stack: string, takeover?: Takeover): Error {
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
-  const text = `stack ${stack} is still taking over a Compose project: wait for the end with ${follow}`;
+  const text = `stack ${stack} is still adopting a Compose project: wait for the end with ${follow}`;
   if (!takeover?.trouble) return refusal(text);
   const remove = commandLine(argv`swarmctl node rm ${projectOf(takeover).nodeId}`);
   return refusal(`${text}. If the project's node is lost for good, run ${remove}`);

@@ -86,7 +86,7 @@ export async function adoptVariables(
     const { variables } = await parseEnvFiles(deps, files, parsing);
     if (variables.length === 0) return [];
     const key = files.map(({ file }) => file).join(', ');
-    const text = 'the takeover stores these variables in the swarm, where they override later edits of env files';
+    const text = 'the adoption stores these variables in the swarm, where they override later edits of env files';
     remarks.note('adopted-variables', key, text, { remedy: `change them with ${swarmctlFor(manager)} stack env set` });
     const names = differing(variables, stored)
       .map(({ name }) => name)

@@ -147,7 +147,7 @@ async function slotVolumesToSearch(
 
 function conflictWith({ name, hostname }: Record<'name' | 'hostname', string>, { inventory }: DeployTarget): string {
   const down = `run docker compose -p ${shellWord(name)} down there first; named volumes stay`;
-  const remedy = inventory === undefined ? down : `add --adopt=${shellWord(name)} to take it over with all its data`;
+  const remedy = inventory === undefined ? down : `add --adopt=${shellWord(name)} to adopt it with all its data`;
   return `Compose still runs this project on ${hostname}: ${remedy}`;
 }
 

@@ -214,7 +214,7 @@ describe('a first deployment', () => {
       readLine: async (text: string) => (questions.push(text), 'y'),
     });
     await world.run('stack deploy shop --detach');
-    expect(questions[0]).toContain('take over the Compose project app in /srv/app on beta');
+    expect(questions[0]).toContain('adopt the Compose project app in /srv/app on beta');
     expect(mounts()).toEqual([`app_pg:${DATA}`]);
   });
 });
@@ -480,7 +480,7 @@ describe("the server's files", () => {
       expect(await told('--plan')).not.toContain('./web');
     }
     trees = { '/home/web': [fileOf('', 'edited')] };
-    expect(await told('--plan')).toContain('./web: changed since the takeover, but not sent');
+    expect(await told('--plan')).toContain('./web: changed since the adoption, but not sent');
     write(READING, from('/srv/app/web'));
     expect(await told('--plan')).not.toContain('./web');
   });

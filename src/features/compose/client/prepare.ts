@@ -119,7 +119,7 @@ export async function prepare(
   const directories = deployTarget.isRemote === true ? [] : missingDirectories(deps, project, deployTarget, remarks);
   directories.push(...folders.bound.flatMap(({ directory, isHere }) => (isHere ? directory : [])));
   for (const found of opened.candidates) {
-    const text = `if this is ${describeProject(found)}, add ${found.flag} to take it over with its data`;
+    const text = `if this is ${describeProject(found)}, add ${found.flag} to adopt it with its data`;
     if (remarks.obstacles.length > 0) remarks.refuse('--adopt', text);
     else if (data.conflict === undefined) remarks.note('compose-project', '--adopt', text);
   }

@@ -37,7 +37,7 @@ export async function checkHeldPorts(
     const holders = deployTarget.takeoverContainers === undefined ? conflict.holders : [];
     const takeovers = [...new Set(holders.map(({ project }) => project).filter(Boolean))].map(
       (project) =>
-        `if ${project} is this project, take it over with ${commandLine([...argv`swarmctl stack deploy ${stack}`, `--adopt=${project}`])}`,
+        `if ${project} is this project, adopt it with ${commandLine([...argv`swarmctl stack deploy ${stack}`, `--adopt=${project}`])}`,
     );
     remarks.refuse(keyOf(conflict.service), [refusalText(conflict), ...takeovers].join('; '));
   }

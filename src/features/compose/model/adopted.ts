@@ -169,7 +169,7 @@ function withRunningImage(
     return namedService.service;
   remarks.note('running-image', `services.${namedService.name}`, 'keeps the image that it ran under Compose,', {
     about: kept.image,
-    remedy: `to run the file's, change its tag, or deploy once with pull_policy: ${policy} after the takeover`,
+    remedy: `to run the file's, change its tag, or deploy once with pull_policy: ${policy} after the adoption`,
   });
   return { ...rest, image: kept.image };
 }

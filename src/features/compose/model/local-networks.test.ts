@@ -69,7 +69,7 @@ describe('an external bridge', () => {
     ['gone', false],
   ])('that %s has created needs the takeover of that project first: %s', (owner, isAdvised) => {
     const refusal = refusalOn(nodeWith([containerOf('shop', 'web'), containerOf('blog', 'web')], owner));
-    expect(refusal.includes('take over that project first')).toBe(isAdvised);
+    expect(refusal.includes('adopt that project first')).toBe(isAdvised);
   });
 });
 
@@ -78,7 +78,5 @@ it("has Compose recreate another project's containers after the takeover of thei
   const project = { name: 'shop', services: {}, networks: { default: { name: 'shared' } } } as Project;
   const remarks = new Remarks();
   for (const found of projectsOn([node]).slice(0, 1)) checkOutsideContainers(project, found, remarks);
-  expect(remarks.obstacles.join()).toMatch(
-    /shared blog-web-1; then take over the project; .* -p blog .* --no-deps web$/,
-  );
+  expect(remarks.obstacles.join()).toMatch(/shared blog-web-1; then adopt the project; .* -p blog .* --no-deps web$/);
 });

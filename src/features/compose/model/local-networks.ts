@@ -50,7 +50,7 @@ function adviceOnOwner(bridge: LocalNetwork, node: NodeInventory, { takeoverCont
   const owner = projectsOn([node]).find(({ name }) => name === bridge.project);
   if (owner === undefined || takeoverContainers.some(({ project }) => project === owner.name)) return [];
   return [
-    `It belongs to ${describeProject(owner)}: take over that project first, under the same name, which replaces the network`,
+    `It belongs to ${describeProject(owner)}: adopt that project first, under the same name, which replaces the network`,
     `Only if that project stays under Compose, give the network "name: ${bridge.name}" and "external: true" in its files, and take these steps`,
   ];
 }
@@ -72,7 +72,7 @@ export function checkOutsideContainers(
     const left = { ...network, containers: outsiders };
     const steps = [
       `on ${node.hostname}, run: ${script(disconnectCommands(left))}`,
-      'take over the project',
+      'adopt the project',
       ...(next === network.name ? [] : [`replace ${network.name} by ${next} in the files of those containers`]),
       ...recreationSteps({ ...left, name: next }, node),
     ];

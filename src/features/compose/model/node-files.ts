@@ -66,7 +66,7 @@ export function noteNodeFiles(
   const changed = byState.get('changed') ?? [];
   const onServer = settingsText('from', new Map(changed.map(({ bind }) => [bind.written, bind.source])));
   for (const written of writtenOf(changed)) {
-    const text = `changed since the takeover, but not sent, because the services keep what ${hostname} has`;
+    const text = `changed since the adoption, but not sent, because the services keep what ${hostname} has`;
     const remedy = `${toUseCheckout(changed)}; to stay with the server's, write ${onServer}`;
     remarks.note('unsent-change', written, text, { remedy });
   }

@@ -34,7 +34,7 @@ export function checkTroubledContainers(
     const state = `${container.name} ${TROUBLE_PHRASES[trouble]}`;
     const diagnosis = `see why with ${diagnosisCommand(container.name, isUnhealthy)} on ${hostname}`;
     if (isChangedByFiles({ ...namedService, service }, matched, reported)) {
-      warnings.push(warningNotice(`${state}, and the takeover fails unless these differences fix that: ${diagnosis}`));
+      warnings.push(warningNotice(`${state}, and the adoption fails unless these differences fix that: ${diagnosis}`));
       continue;
     }
     const wayAround = isUnhealthy

@@ -23,12 +23,12 @@ export function unmatchedObstacle(
   const folders = all.flatMap((one) => (hasService(project, one) ? (one.container?.directory ?? []) : []));
   if (folders.length > 0 && !folders.includes(directory)) {
     // Compose tells projects apart only by their names.
-    const danger = 'if that is another project of the same name, the takeover would replace the network that both use';
+    const danger = 'if that is another project of the same name, the adoption would replace the network that both use';
     const rename = 'first start that one under another project name, with the present names of its volumes';
     return `${cause}, and it was started in ${directory}, not in ${folders[0]}; ${danger}: ${rename}. Otherwise add its --file, or ${stop}`;
   }
   const successor = successorOf(project, details, all);
-  const renamed = successor ? `if ${successor.name} is its new name, keep ${service} for the takeover; otherwise ` : '';
+  const renamed = successor ? `if ${successor.name} is its new name, keep ${service} for the adoption; otherwise ` : '';
   return `${cause}: ${renamed}add its --profile or --file, or ${stop}`;
 }
 

@@ -55,7 +55,7 @@ export interface Submission {
   readonly stack: string;
   /** Every attempt is sent with this same `DeploymentOrder`, so the leader carries out at most one of them. */
   readonly order: DeploymentOrder;
-  /** Whether to overtake a running deployment of the stack, instead of waiting for it (`--take-over`). */
+  /** Whether to overtake a running deployment of the stack, instead of waiting for it (`--replace-running`). */
   readonly takeOver: boolean;
   /** Makes a plan, and throws unless the user agrees to it. */
   readonly agree: (isFirst: boolean) => Promise<Agreed>;

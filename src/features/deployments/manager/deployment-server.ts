@@ -145,10 +145,10 @@ export class DeploymentServer implements Component {
     const { store, readBarrier, permitsOf, around } = this.#deps;
     checkOrder(request.order);
     if (request.adoption !== undefined && request.declared.previewMs !== 0)
-      throw invalid('adoption: a preview cannot take over a Compose project');
+      throw invalid('adoption: a preview cannot adopt a Compose project');
     await readBarrier(signal);
     if (request.adoption !== undefined && store.view((tx) => permitsOf(tx, request.user, request.stack)) !== undefined)
-      throw new SwarmError(Code.PERMISSION_DENIED, 'taking over a Compose project needs the role admin');
+      throw new SwarmError(Code.PERMISSION_DENIED, 'adopting a Compose project needs the role admin');
     const knownAnswer = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
     const answerBeforePlan = knownAnswer();
     if (answerBeforePlan !== undefined) return answerBeforePlan;

@@ -39,7 +39,7 @@ export function leftWaiting(name: string, { services, tasks }: StoreSnapshot, st
 }
 
 /**
- * Refuses a deployment with `--take-over` if it replaces an unfinished job of the running deployment, and neither
+ * Refuses a deployment with `--replace-running` if it replaces an unfinished job of the running deployment, and neither
  * declares nor removes a service that waits for that job.
  */
 export function checkTakeOver(tx: ReadTransaction, stack: string, declared: DeclaredStack): void {
@@ -57,7 +57,7 @@ export function checkTakeOver(tx: ReadTransaction, stack: string, declared: Decl
     if (job === undefined) continue;
     throw refusal(
       `nothing was changed: ${name} is not in the file, and would start after another version of job ${job.name} ` +
-        'than it was deployed with: add --prune, which removes it, or deploy without --take-over',
+        'than it was deployed with: add --prune, which removes it, or deploy without --replace-running',
     );
   }
 }

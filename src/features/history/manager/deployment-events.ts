@@ -120,7 +120,7 @@ function withResult(facts: EventFacts, name: string, { words, tone }: Result): T
 
 function takeoverName(takeover: Takeover): string {
   const { project, stack } = projectOf(takeover);
-  return `takeover of the Compose project ${project}${project === stack ? '' : ` as ${stack}`}`;
+  return `adoption of the Compose project ${project}${project === stack ? '' : ` as ${stack}`}`;
 }
 
 function factsOf(deployment: Deployment): EventFacts {

@@ -89,7 +89,7 @@ export function stopTimeoutWarning({ configFile, stopSeconds }: EngineStart, rea
   if (!(seconds > tasksSeconds)) return undefined;
   return (
     `tasks get ${tasksSeconds}s to stop, whatever the engine's default-stop-timeout is: ` +
-    `write stop_grace_period: ${seconds}s for the services that need it, also before a takeover`
+    `write stop_grace_period: ${seconds}s for the services that need it, also before an adoption`
   );
 }
 
