@@ -3,8 +3,7 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 
 import { recordedStore } from '../../test/support/releases/recorded-store.js';
-import { CopyCause, Deployment_Origin, msFromTimestamp, withLabels, type ProxySettings } from '../api/index.js';
-import { HOUR_MS } from '../base/index.js';
+import { CopyCause, Deployment_Origin, msFromTimestamp, type ProxySettings } from '../api/index.js';
 import { swarmRepositorySettings } from '../features/backups/model/swarm-repository.js';
 import {
   asideTimeMs,
@@ -15,7 +14,6 @@ import {
   spreadRecords,
 } from '../features/data/model/index.js';
 import { stackFindings } from '../features/deployments/manager/history/stack-findings.js';
-import { KEEP_IMAGES_LABEL, keepImagesMs } from '../features/disks/model/index.js';
 import { enabledProxy, putSettings, storedSettings } from '../features/proxy/model/index.js';
 import { deploymentsOf } from '../features/stacks/model/index.js';
 import { imageSetting } from '../specs/default-image.js';
@@ -152,19 +150,4 @@ describe('an image of 0.12.0', () => {
     await changeProxy(store, { image: 'traefik:v3.7', defaultImage: undefined });
     expect(imagesLater(await migrated(store))).toEqual(['next', 'next']);
   });
-});
-
-it.each([
-  [' 1 D 12 h', '1d12h', 36 * HOUR_MS],
-  ['1h 30m', '1h30m', 1.5 * HOUR_MS],
-  ['Forever ', 'Forever ', 0],
-  ['1 0d', '1 0d', 0],
-])('stores %j, as the time to keep images, as %j', async (stored, expected, ms) => {
-  const store = await recordedStore('0.15.0', 'state');
-  await store.update((tx) => {
-    for (const { spec, ...cluster } of tx.find('cluster', by.all()))
-      tx.update('cluster', { ...cluster, spec: spec && withLabels(spec, { [KEEP_IMAGES_LABEL]: stored }) });
-  });
-  const [cluster] = (await migrated(store)).view((tx) => tx.find('cluster', by.all()));
-  expect([cluster?.spec?.annotations?.labels[KEEP_IMAGES_LABEL], keepImagesMs(cluster)]).toEqual([expected, ms]);
 });

@@ -2,7 +2,6 @@ import { reportBug, type FeatureLog, type Random } from '../base/index.js';
 import { isLostLeadership } from '../consensus/group/index.js';
 import type { Store } from '../store/index.js';
 import { defaultImages } from './default-images.js';
-import { keepImages } from './keep-images.js';
 import type { Migration } from './migration.js';
 import { protectedProxy } from './protected-proxy.js';
 import { replacedFiles } from './replaced-files.js';
@@ -14,7 +13,6 @@ const MIGRATIONS: Readonly<Record<string, Migration>> = {
   replacedFiles,
   protectedProxy,
   defaultImages,
-  keepImages,
 };
 
 export interface MigrateDeps {
