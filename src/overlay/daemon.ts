@@ -320,13 +320,8 @@ export class NetworkDaemon implements NetworkService {
 
   /** The places that choose among the tasks of a network. */
   #sendersIn(networkId: string): readonly Place[] {
-    const proxies = Object.values(this.#reconciler.spec.tasks).flatMap(
-      ({ container, upstreams = [], attachments }): Place[] => {
-        const diverted = [...upstreams, ...attachments.filter(({ role }) => role === 'proxy')];
-        return container && diverted.some((one) => one.networkId === networkId)
-          ? [{ kind: 'container', container }]
-          : [];
-      },
+    const proxies = Object.values(this.#reconciler.spec.tasks).flatMap(({ container, upstreams = [] }): Place[] =>
+      container && upstreams.some((one) => one.networkId === networkId) ? [{ kind: 'container', container }] : [],
     );
     return [...this.#placesOf(networkId), ...proxies];
   }

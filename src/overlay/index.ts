@@ -2,7 +2,7 @@
 export * from './daemon.js';
 export { BLOCK, ENCRYPTED_SOURCE_PORT } from './encryption-plan.js';
 export * from './items.js';
-export { joinsProxyNetwork, overlaysOf, type SeenContainer } from './local-task.js';
+export { isRouted, overlaysOf, type SeenContainer } from './local-task.js';
 export * from './machine.js';
 export * from './node-spec.js';
 export * from './overlay.js';

@@ -28,11 +28,7 @@ type NetworkItem =
   | Named<'tunnel', { vni: number; port: number; source: string; mtu: number; isEncrypted: boolean }>
   /** Fits TCP through the tunnels to a link that is narrower than the network. `mtu`: what the link has space for. */
   | Named<'clamp', { mtu: number }>
-  /** Lets the tasks of previews exchange packets only with those of the proxy, and with the name servers. */
-  | Named<
-      'isolation',
-      { previews: readonly BridgedTask[]; proxies: readonly BridgedTask[]; gateways: readonly string[] }
-    >
+  | Named<'isolation', Isolated>
   /** A tunnel answers ARP requests for an endpoint on another node. Named `ADDRESS dev TUNNEL`. */
   | Named<'neighbour', { tunnel: string; mac: string }>
   /** A tunnel sends frames to another node. Named `MAC dev TUNNEL`. */
@@ -90,21 +86,29 @@ type ContainerItem =
       'return-routes',
       { address: string; subnets: readonly string[]; udpPorts: readonly number[]; entries: readonly EntryNode[] }
     >
-  /**
-   * Leads the container's look-ups from this address of its own to the name server at the gateway. The proxy's
-   * diversions share these rules, so that the network process of an older release removes them.
-   */
+  /** Leads the container's look-ups from this address of its own to the name server at the gateway. */
   | Named<'names', { address: string; gateway: string; diversions?: readonly Diversion[] }>;
 
 /** Keeps a container's new TCP connections away from an address and port. */
 export interface Diversion {
   readonly address: string;
-  /** If it is absent, all ports are diverted, and `to` has none either. */
-  readonly port?: number;
+  readonly port: number;
   /** `ADDRESS:PORT`. If it is absent, they are refused. */
   readonly to?: string;
   /** Its open connections are reset too. */
   readonly isGone: boolean;
+}
+
+/** Lets the tasks in the proxy's network exchange packets only with the proxy, and with the name servers. */
+interface Isolated {
+  /** The tasks on this node, other than the proxy's. */
+  readonly tasks: readonly BridgedTask[];
+  /** The proxy's tasks on this node. */
+  readonly proxies: readonly BridgedTask[];
+  /** The proxy's tasks on other nodes, and the load balancers through which they connect. */
+  readonly remote: readonly BridgedTask[];
+  /** The addresses of this node's load balancer and name servers. */
+  readonly ownAddresses: readonly string[];
 }
 
 /** A task, with the veth pair or tunnel that leads to it from the bridge. */

@@ -18,8 +18,8 @@ it.each([
 const ROUTED = { 'com.swarmkit.host': 'shop.test' };
 
 it.each([
-  [['own', 'swarm-proxy'], { ...ROUTED, 'com.docker.stack.namespace': 'shop' }, { shortNames: ['swarm-proxy'] }],
-  [['swarm-proxy', 'swarm-proxy-2'], ROUTED, { shortNames: 'all' }],
+  [['own', 'swarm-proxy'], { ...ROUTED, 'com.docker.stack.namespace': 'shop' }, true],
+  [['swarm-proxy', 'swarm-proxy-2'], ROUTED, true],
   [['own', 'swarm-proxy'], {}, undefined],
   [['own', 'other'], ROUTED, undefined],
 ])(

@@ -5,7 +5,6 @@ import {
   isOverlayNetwork,
   PortConfig_Protocol,
   PortConfig_PublishMode,
-  stackOf,
   statusMs,
   taskName,
   type Network,
@@ -20,8 +19,7 @@ import {
   privatePortsOf,
 } from '../features/ports/model/index.js';
 import { hasProxyName, isAddedNetwork } from '../features/proxy/model/attachment.js';
-import { PROXY_NAME } from '../features/proxy/model/records.js';
-import { isPreviewTask, isProxyTask } from '../specs/labels.js';
+import { isProxyTask } from '../specs/labels.js';
 import type { LocalTask, Port, TaskAttachment } from './node-spec.js';
 import { version4Of } from './plan.js';
 
@@ -42,8 +40,8 @@ export function overlaysOf({ networks }: Task): readonly Network[] {
   return networks.flatMap(({ network }) => (network?.spec !== undefined && isOverlayNetwork(network) ? [network] : []));
 }
 
-export function joinsProxyNetwork(task: Task): boolean {
-  return overlaysOf(task).some(hasProxyName);
+export function isRouted(task: Task): boolean {
+  return overlaysOf(task).some((network) => isAddedNetwork(task, network));
 }
 
 export function localTask(task: Task, state: LocalTask['state'], seen?: SeenContainer): LocalTask {
@@ -55,8 +53,6 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
   };
   const hostname = task.spec?.runtime.case === 'container' ? task.spec.runtime.value.hostname : '';
   const overlays = overlaysOf(task);
-  // Services without a stack may have no other network in which they find each other.
-  const shortNames = stackOf({ annotations: task.serviceAnnotations }) === undefined ? 'all' : [PROXY_NAME];
   const attachments = task.networks.flatMap(({ network, addresses, aliases }): TaskAttachment[] => {
     const address = version4Of(addresses);
     if (network === undefined || address === undefined || !overlays.includes(network)) return [];
@@ -70,8 +66,8 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
         ownAliases: hostname === '' ? [] : [hostname],
         ports: isIngressNetwork(network) ? ingressPortsOf(task) : [],
         ...endpoints?.[network.id],
-        ...(isAddedNetwork(task, network) && { ownAliases: [], added: { shortNames } }),
-        ...(hasProxyName(network) && roleOf(task)),
+        ...(isAddedNetwork(task, network) && { ownAliases: [], added: true }),
+        ...(hasProxyName(network) && isProxyTask(task.spec) && { role: 'proxy' }),
       },
     ];
   });
@@ -93,11 +89,6 @@ function replicaNameOf({ spec, slot }: Task): Pick<LocalTask, 'replicaName'> {
   const { hostname = '', mounts = [] } = containerOfSpec(spec) ?? {};
   const hasSlot = (name: string): boolean => name.match(/\d+/g)?.includes(`${slot}`) === true;
   return hasSlot(hostname) && mounts.some(({ source }) => hasSlot(source)) ? { replicaName: hostname } : {};
-}
-
-function roleOf({ spec }: Task): Pick<TaskAttachment, 'role'> {
-  if (isPreviewTask(spec)) return { role: 'preview' };
-  return isProxyTask(spec) ? { role: 'proxy' } : {};
 }
 
 function portLabelsOf({ spec, endpoint }: Task): Pick<LocalTask, 'keepsClientIp' | 'privatePorts' | 'hostnamePorts'> {

@@ -70,7 +70,8 @@ async function ask(
     until: async () => (hasWaited = true),
   });
   const additionals = bytes === undefined ? [] : [{ type: 'OPT', name: '.', udpPayloadSize: bytes } as never];
-  const message = encode({ type: 'query', id: 7, questions: [{ type: 'A', name }], additionals });
+  const type = name.endsWith('.arpa') ? 'PTR' : 'A';
+  const message = encode({ type: 'query', id: 7, questions: [{ type, name }], additionals });
   const answer = await server.answer({ network: 'blue', server: '10.0.1.1', asker: '10.0.1.5', way: 'udp', message });
   return { ...decode(answer ?? Buffer.alloc(0)), size: answer?.length, asked, hasWaited };
 }
@@ -143,26 +144,25 @@ describe('the name server', () => {
 });
 
 describe('in a network that the swarm has added, the name server', () => {
-  const sharing = (shortNames: readonly string[] | 'all', plan = BLUE) => ({
-    attachments: [{ ...testEndpoint(plan, 5).owner.attachment, added: { shortNames } }],
+  const sharing = (plan = BLUE): Partial<LocalTask> => ({
+    attachments: [{ ...testEndpoint(plan, 5).owner.attachment, added: true }],
   });
 
-  it.each([
-    ['web', [], 0],
-    ['tasks.web', [], 0],
-    ['WEB.blue', [], 1],
-    ['tasks.web.blue', [], 1],
-    ['web', ['web'], 1],
-    ['web', 'all', 1],
-    ['host-blue', 'all', 0],
-    ['host-blue.blue', 'all', 0],
-  ] as const)('answers %s, given the short names %j, with %i addresses', async (name, shortNames, count) => {
-    expect((await ask(name, { asker: sharing(shortNames) })).answers).toHaveLength(count);
+  it.each(['web', 'tasks.web', 'web.blue', 'tasks.web.blue', 'host-blue'])('does not find %s', async (name) => {
+    expect((await ask(name)).answers).toHaveLength(1);
+    expect((await ask(name, { asker: sharing() })).answers).toEqual([]);
+  });
+
+  it("lets nobody tell the name of another task's address", async () => {
+    const name = '6.1.0.10.in-addr.arpa';
+    expect((await ask(name)).answers).toMatchObject([{ data: 'web.6.blue' }]);
+    expect(await ask(name, { asker: sharing() })).toMatchObject({ answers: [], asked: [] });
+    expect((await ask('1.2.0.192.in-addr.arpa', { asker: sharing() })).asked).toEqual(['engine']);
   });
 
   it.each(['web', 'host-blue'])("finds %s in the task's own network first, even an internal one", async (name) => {
     const plans = [{ ...BLUE, isInternal: true }, AMBER];
-    expect((await ask(name, { plans, asker: sharing('all', AMBER) })).answers).toMatchObject([{ data: '10.0.1.10' }]);
+    expect((await ask(name, { plans, asker: sharing(AMBER) })).answers).toMatchObject([{ data: '10.0.1.10' }]);
   });
 
   it.each([
@@ -170,6 +170,6 @@ describe('in a network that the swarm has added, the name server', () => {
     ['10.0.1.5', ['engine'], [{ data: '10.0.1.5' }]],
     ['192.0.2.1', ['engine'], [{ data: '192.0.2.1' }]],
   ])('asks outside only if the engine names another container there: %s', async (ofEngine, asked, answers) => {
-    expect(await ask('books.example', { asker: sharing([]), ofEngine })).toMatchObject({ asked, answers });
+    expect(await ask('books.example', { asker: sharing(), ofEngine })).toMatchObject({ asked, answers });
   });
 });

@@ -4,7 +4,7 @@ import type { Answer, Packet } from 'dns-packet';
 import { errorText, randomInt, type Logger, type Random } from '../base/index.js';
 import type { NetworkMachine, Question } from './machine.js';
 import { encodeAnswer } from './name-answers.js';
-import type { NodeSpec } from './node-spec.js';
+import type { NodeSpec, TaskAttachment } from './node-spec.js';
 import { hasAddress, type OverlayPlan } from './plan.js';
 import type { NetworkView } from './view.js';
 import type { DnsClient, LocalNames } from './wanted-containers.js';
@@ -75,20 +75,17 @@ export class NameServer {
     const [asked] = packet.questions ?? [];
     if (asked === undefined) return undefined;
     const { name, type } = asked;
+    const shared = this.#clientOf(question)?.shared;
     for (const plan of this.#networksOf(question)) {
-      const answers =
-        type === 'PTR' ? this.#pointers(plan, name) : this.#addresses(this.#find(question, plan, name), name, type);
+      const answers = plan.id === shared?.networkId ? hidden(plan, shared, name) : this.#records(plan, name, type);
       if (answers !== undefined) return encodeAnswer(packet, answers, FLAGS | AUTHORITATIVE_ANSWER, question.way);
     }
     return undefined;
   }
 
-  #find(question: Question, { id }: OverlayPlan, name: string): readonly string[] | undefined {
-    const names = this.deps.view(id)?.names;
-    const shared = this.#clientOf(question)?.shared;
-    return shared?.added && shared.networkId === id
-      ? names?.findUnique(name, shared.added.shortNames)
-      : names?.find(name);
+  #records(plan: OverlayPlan, name: string, type: string): Answer[] | undefined {
+    if (type === 'PTR') return this.#pointers(plan, name);
+    return this.#addresses(this.deps.view(plan.id)?.names.find(name), name, type);
   }
 
   /** Rotates the addresses randomly, because clients use the first one. Names known here have no IPv6 addresses. */
@@ -103,9 +100,8 @@ export class NameServer {
   }
 
   #pointers({ id, key }: OverlayPlan, name: string): Answer[] | undefined {
-    const reversed = /^(\d+)\.(\d+)\.(\d+)\.(\d+)\.in-addr\.arpa$/i.exec(name);
-    if (reversed === null) return undefined;
-    const address = reversed.slice(1).reverse().join('.');
+    const address = reversedAddress(name);
+    if (address === undefined) return undefined;
     const data = this.deps.view(id)?.names.nameOf(address) ?? this.deps.local()?.tasks.get(`${key} ${address}`);
     return data === undefined ? undefined : [{ type: 'PTR', name, ttl: ANSWER_TTL_S, data }];
   }
@@ -164,6 +160,17 @@ export class NameServer {
     }
     return undefined;
   }
+}
+
+/** The address whose name a reverse look-up asks for. */
+function reversedAddress(name: string): string | undefined {
+  return /^(\d+)\.(\d+)\.(\d+)\.(\d+)\.in-addr\.arpa$/i.exec(name)?.slice(1).reverse().join('.');
+}
+
+/** In the proxy's network, the addresses of others have no names. The engine would tell those of its containers. */
+function hidden({ subnets }: OverlayPlan, own: TaskAttachment, name: string): Answer[] | undefined {
+  const address = reversedAddress(name) ?? own.address;
+  return address !== own.address && subnets.some((subnet) => hasAddress(subnet, address)) ? [] : undefined;
 }
 
 /** The engine resolves the hostname of every container here that shares a network with the client, whatever its stack. */

@@ -10,8 +10,6 @@ export const NO_ADDRESS = '<nil>';
 /** The names in a network: services, tasks and aliases. */
 export class NetworkNames {
   readonly #addresses = new Map<string, Set<string>>();
-  /** Only the names of services and tasks, which are unique in the swarm. */
-  readonly #unique = new Map<string, Set<string>>();
   readonly #names = new Map<string, string>();
 
   constructor(
@@ -31,15 +29,6 @@ export class NetworkNames {
     return found === undefined ? undefined : [...found];
   }
 
-  /** Finds no hostname or alias. All but the `shortNames` must end with the network's name. */
-  findUnique(name: string, shortNames: readonly string[] | 'all'): readonly string[] | undefined {
-    const plain = name.toLowerCase();
-    const isShort = shortNames === 'all' || shortNames.includes(plain);
-    const short = this.#withoutSuffix(plain);
-    const found = isShort || short !== plain ? this.#unique.get(short) : undefined;
-    return found === undefined ? undefined : [...found];
-  }
-
   /** The name for an address, followed by the network's name. */
   nameOf(address: string): string | undefined {
     const name = this.#names.get(address);
@@ -55,20 +44,18 @@ export class NetworkNames {
     const services = [serviceName, ...aliases].filter((service) => service !== '');
     const virtual = this.taken.has(virtualIp) ? undefined : virtualAddressOf(virtualIp);
     for (const service of services) {
-      this.#put(`${TASKS}${service}`, endpointIp, service === serviceName);
-      this.#put(service, virtual ?? endpointIp, service === serviceName);
+      this.#put(`${TASKS}${service}`, endpointIp);
+      this.#put(service, virtual ?? endpointIp);
     }
-    for (const own of [name, ...taskAliases]) this.#put(own, endpointIp, own === name);
+    for (const own of [name, ...taskAliases]) this.#put(own, endpointIp);
     this.#names.set(endpointIp, name);
     if (virtual !== undefined && serviceName !== '') this.#names.set(virtual, serviceName);
   }
 
-  #put(name: string, address: string, isUnique: boolean): void {
+  #put(name: string, address: string): void {
     if (name === '') return;
     const plain = name.toLowerCase();
-    for (const table of isUnique ? [this.#addresses, this.#unique] : [this.#addresses]) {
-      table.set(plain, (table.get(plain) ?? new Set<string>()).add(address));
-    }
+    this.#addresses.set(plain, (this.#addresses.get(plain) ?? new Set<string>()).add(address));
   }
 }
 

@@ -119,13 +119,10 @@ export interface TaskAttachment {
   /** Further names of the service, and of this container. */
   readonly aliases: readonly string[];
   readonly ownAliases: readonly string[];
-  /**
-   * Present if the swarm has added this network, which other stacks share. The task finds no hostname or alias there,
-   * and only these services without the network's name as a suffix.
-   */
-  readonly added?: { readonly shortNames: readonly string[] | 'all' };
-  /** Only in the proxy's network, where the tasks of previews exchange packets with those of the proxy alone. */
-  readonly role?: 'proxy' | 'preview';
+  /** Present if the swarm has added this network, in which the task reaches only the proxy and finds no names. */
+  readonly added?: true;
+  /** Present for a task of the proxy, in the proxy's network. */
+  readonly role?: 'proxy';
   readonly ports: readonly (IngressPort & { readonly name: string; readonly ipv6?: Ipv6Relay })[];
   /** Absent unless the container runs. */
   readonly endpoint?: Pick<Endpoint, 'id' | 'mac' | 'cable'>;

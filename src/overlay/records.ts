@@ -36,7 +36,7 @@ export interface Peer extends Origin {
   readonly host: string;
   /** 0 unless the address passes from task to task. */
   readonly heirSinceMs: number;
-  /** See {@link TaskAttachment.role}. Empty for other endpoints. */
+  /** `proxy` for a task of the proxy and for the load balancer beside it, in the proxy's network. Otherwise empty. */
   readonly role: string;
 }
 

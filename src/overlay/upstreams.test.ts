@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import type { Upstream } from '../agent/exec/index.js';
-import { diversionsOf, withPreviews } from './upstreams.js';
+import { diversionsOf } from './upstreams.js';
 
 const COMMON = { networkId: 'n', serviceId: 'shop', virtualAddress: 'vip', balancer: 'b' };
 const UPSTREAMS: readonly Upstream[] = [
@@ -29,11 +29,4 @@ it('lets no connection reach another service that has got an address', () => {
   expect(diversions({ ...OTHERS, old: 'blog' })).toMatchObject([{ address: 'old', to: 'new:81' }]);
   for (const refused of [diversions({ vip: 'blog' }), diversions({}, ['vip'])])
     expect(refused.map(({ to }) => to)).toEqual(UPSTREAMS.map(() => undefined));
-});
-
-it("leads past a preview's load balancer, unless the routes mean another service at its address", () => {
-  const view = { previews: [{ virtualAddress: 'vip', backends: ['next'] }], endpoints: ['next'] };
-  const targets = withPreviews(diversions({ vip: 'shop' }), view).map(({ address, to }) => `${address} ${to}`);
-  expect(targets).toEqual(['old next:81', 'failing next:81', 'new next:81', 'vip next']);
-  expect(withPreviews(diversions({ vip: 'preview' }), view)).toEqual(diversions({ vip: 'preview' }));
 });

@@ -31,28 +31,6 @@ export function diversionsOf(
   });
 }
 
-/**
- * A preview takes nothing from a load balancer, which hides who has connected. So the proxy's own rules lead from its
- * virtual address to a task, unless outdated routes still have that address for another service.
- */
-export function withPreviews(
-  diversions: readonly Diversion[],
-  { previews, endpoints }: Pick<NetworkView, 'previews' | 'endpoints'>,
-): readonly Diversion[] {
-  const tasks = new Map(
-    previews.flatMap(({ virtualAddress, backends: [first] }) =>
-      first === undefined || endpoints.includes(virtualAddress) ? [] : [[virtualAddress, first] as const],
-    ),
-  );
-  const direct = (to: string): string => to.replace(/^[^:]+/, (address) => tasks.get(address) ?? address);
-  return [
-    ...diversions.map((one) => (one.to === undefined ? one : { ...one, to: direct(one.to) })),
-    ...[...tasks]
-      .filter(([address]) => !diversions.some((one) => one.address === address))
-      .map(([address, to]) => ({ address, to, isGone: false })),
-  ];
-}
-
 /** The proxy may still use the earlier upstreams, so their addresses cannot pass to another service. */
 export function withUpstreams(earlier: readonly Upstream[], wanted: readonly Upstream[]): readonly Upstream[] {
   const owners = new Map(earlier.map(({ address, serviceId }) => [address, serviceId]));

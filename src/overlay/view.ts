@@ -1,6 +1,6 @@
 import { taskIdIn, type gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { BalancedService, Balancing, BridgedTask, EntryNode, Item, LocalMac } from './items.js';
+import type { Balancing, BridgedTask, EntryNode, Item, LocalMac } from './items.js';
 import { NetworkNames } from './names.js';
 import type { LeaderNews } from './node-spec.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
@@ -47,8 +47,8 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   readonly takeovers: ReadonlyMap<string, number>;
   /** The proxy's tasks on other nodes. */
   readonly proxies: readonly BridgedTask[];
-  /** The services with a task that only the proxy can reach. */
-  readonly previews: readonly BalancedService[];
+  /** The load balancers of the other nodes, except those of stock engines. */
+  readonly balancers: readonly BridgedTask[];
 }
 
 export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): NetworkView {
@@ -58,12 +58,11 @@ export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): 
   const located = new Set(peers.flatMap(({ key }) => [key, startingKey(key)]));
   const records = usableRecords(announced, state.isSilent, located);
   const endpoints = new Set(peers.map(({ address }) => address));
-  const services = plan.isIngress ? [] : balancedServices(records);
-  const isolated = new Set(peers.filter(({ role }) => role === 'preview').map(({ address }) => address));
+  const bridged = ({ address, mac }: Peer): BridgedTask => ({ device: subnetWith(plan, address).tunnel, address, mac });
   return {
     isSynced: state.isSynced,
     names: new NetworkNames(plan.name, plan.isIngress ? [] : records, endpoints),
-    services,
+    services: plan.isIngress ? [] : balancedServices(records),
     ports: plan.isIngress ? publishedPorts(records) : [],
     endpoints: [...endpoints].sort(),
     serviceIds: new Map([
@@ -78,14 +77,12 @@ export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): 
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
     localEndpoints: peers
-      .filter(({ host, key, address }) => host === ownHost && key !== balancerKey(address))
+      .filter((peer) => peer.host === ownHost && !isBalancer(peer))
       .flatMap(({ address, mac }) => withVersion6(plan, address).map((one) => ({ address: one, mac })))
       .sort((a, b) => (a.address < b.address ? -1 : 1)),
     takeovers: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
-    proxies: remote
-      .filter(({ role }) => role === 'proxy')
-      .map(({ address, mac }) => ({ device: subnetWith(plan, address).tunnel, address, mac })),
-    previews: services.filter(({ backends }) => backends.some((address) => isolated.has(address))),
+    proxies: remote.filter((peer) => peer.role === 'proxy' && !isBalancer(peer)).map(bridged),
+    balancers: remote.filter(isBalancer).map(bridged),
   };
 }
 
@@ -113,8 +110,7 @@ function ownersOf(
   const endedKeys = new Set(ended.map(({ key }) => key));
   const lostNodes = new Set(ended.map(({ node }) => node));
   const virtualAddresses = new Set(records.flatMap((one) => (one.ended === undefined ? one.record.virtualIp : [])));
-  const isOutdated = ({ key, node, address }: Peer): boolean =>
-    lostNodes.has(node) && (endedKeys.has(key) || key === balancerKey(address));
+  const isOutdated = (peer: Peer): boolean => lostNodes.has(peer.node) && (endedKeys.has(peer.key) || isBalancer(peer));
   const rank = (peer: Peer): number => {
     if (peer.host === ownHost) return 3;
     if (isSilent(peer.node)) return 0;
@@ -158,9 +154,13 @@ function usableRecords(
     .map(({ record }) => record);
 }
 
+function isBalancer({ key, address }: Peer): boolean {
+  return key === balancerKey(address);
+}
+
 function entryNodes(peers: readonly Peer[]): readonly EntryNode[] {
   return peers
-    .filter(({ key, address }) => key === balancerKey(address))
+    .filter(isBalancer)
     .map(({ address, mac }) => ({ address, mac }))
     .sort((a, b) => (a.address < b.address ? -1 : 1));
 }

@@ -1,6 +1,7 @@
 import type { LocalEndpoint, NetworkFacts } from './facts.js';
 import { withPrefixLength } from './plan.js';
 import { balancerKey, endpointEntry, ENDPOINTS, ownNamesEntry, peerEntry, PEERS, startingKey } from './records.js';
+import { isProxy } from './wanted-isolation.js';
 import { bridgeMac } from './wanted-network.js';
 
 /** An entry of this node in the gossip of a network. */
@@ -10,6 +11,8 @@ export interface Announcement {
   readonly value: Uint8Array;
 }
 
+type Located = Pick<LocalEndpoint, 'id' | 'address' | 'mac' | 'owner'>;
+
 /**
  * What this node tells the others about a network. Undefined while too little is known. An endpoint's location is told
  * before its container starts, so that answers find it.
@@ -18,12 +21,7 @@ export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | 
   const { network, node, found, endpoints, ownSubnets } = facts;
   const { plan, balancer } = network;
   if (node === undefined || found === undefined || balancer === '') return undefined;
-  const location = ({
-    id: key,
-    address,
-    mac,
-    owner,
-  }: Pick<LocalEndpoint, 'id' | 'address' | 'mac' | 'owner'>): Announcement => ({
+  const location = ({ id: key, address, mac, owner }: Located, role = owner?.attachment.role): Announcement => ({
     table: PEERS,
     key,
     value: peerEntry(
@@ -31,12 +29,14 @@ export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | 
       mac,
       node.dataHost,
       plan.isIngress ? 0 : owner?.task.heirSinceMs,
-      owner?.attachment.role,
+      role,
     ),
   });
+  // Nodes that await their upgrade let only what has the proxy's role reach a preview.
+  const balancerRole = endpoints.some(isProxy) ? 'proxy' : undefined;
   return [
-    location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, found) }),
-    ...endpoints.map(location),
+    location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, found) }, balancerRole),
+    ...endpoints.map((endpoint) => location(endpoint)),
     ...(plan.isIngress ? [] : endpoints.flatMap(namesWhileStarting)),
     ...endpoints.flatMap(({ id: key, containerExists, owner }) => {
       if (!containerExists || owner === undefined) return [];

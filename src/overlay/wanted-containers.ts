@@ -2,7 +2,7 @@ import type { Facts, LocalEndpoint, WantedPlace } from './facts.js';
 import type { Diversion, Item } from './items.js';
 import type { Container, GatewayBridge, LocalTask, TaskAttachment } from './node-spec.js';
 import { subnetWith, type OverlayPlan } from './plan.js';
-import { diversionsOf, withPreviews } from './upstreams.js';
+import { diversionsOf } from './upstreams.js';
 import { returnRoutesOf } from './wanted-clients.js';
 
 /** A container as its name server sees it. */
@@ -10,7 +10,7 @@ export interface DnsClient {
   readonly container: Container;
   /** In the order of the search. */
   readonly networks: readonly OverlayPlan[];
-  /** Its place in the network that the swarm has added. That one is searched last. */
+  /** Its place in the proxy's network, where it finds no names. */
   readonly shared: TaskAttachment | undefined;
   /** Whether its questions have passed the engine's resolver already. */
   readonly asksGateway: boolean;
@@ -49,10 +49,9 @@ export function wantedContainers(
     const named = own.filter(({ plan }) => !plan.isIngress);
     const task = own.find(({ owner }) => owner !== undefined)?.owner?.task;
     const shared = task?.attachments.find(({ added }) => added !== undefined);
-    const rank = ({ id }: OverlayPlan): number => Number(id === shared?.networkId);
     const client: DnsClient = {
       container,
-      networks: named.map(({ plan }) => plan).sort((a, b) => rank(a) - rank(b) || inSearchOrder(a, b)),
+      networks: named.map(({ plan }) => plan).sort(inSearchOrder),
       shared,
       asksGateway: own.some(({ owner }) => owner?.task.asksGateway),
       nameServers: task?.nameServers ?? [],
@@ -110,10 +109,10 @@ function diversionsIn(own: readonly Connected[], views: Facts['views']): readonl
   const diversions: Diversion[] = [];
   for (const { networkId, owner } of own) {
     const upstreams = owner?.task.upstreams?.filter((one) => one.networkId === networkId) ?? [];
-    if (upstreams.length === 0 && owner?.attachment.role !== 'proxy') continue;
+    if (upstreams.length === 0) continue;
     const view = views.get(networkId);
     if (view?.isSynced !== true) return undefined;
-    diversions.push(...withPreviews(diversionsOf(upstreams, view), view));
+    diversions.push(...diversionsOf(upstreams, view));
   }
   return diversions;
 }

@@ -1,41 +1,44 @@
-import type { LocalEndpoint } from './facts.js';
-import { itemsOf, namesOf, type BridgedTask, type FoundItem, type Item } from './items.js';
-import type { TaskAttachment } from './node-spec.js';
-import type { OverlayPlan } from './plan.js';
+import type { LocalEndpoint, NetworkFacts } from './facts.js';
+import { namesOf, type FoundItem, type Item } from './items.js';
 import type { NetworkView } from './view.js';
 
-interface IsolationFacts {
-  readonly plan: OverlayPlan;
-  readonly view: Pick<NetworkView, 'isSynced' | 'proxies'>;
-  readonly endpoints: readonly LocalEndpoint[];
+interface IsolationFacts extends Pick<NetworkFacts, 'network' | 'endpoints' | 'isComplete'> {
+  readonly view: Pick<NetworkView, 'isSynced' | 'proxies' | 'balancers'>;
   readonly found: readonly FoundItem[];
 }
 
-/** The veth pairs of a network, with the rules for those of previews. A preview's veth pair never exists without them. */
-export function withIsolation(
-  veths: readonly Item[],
-  { plan, view, endpoints, found }: IsolationFacts,
-): readonly FoundItem[] {
-  const own = tasksWith('preview', endpoints);
-  const rules = found.find(({ kind }) => kind === 'isolation');
-  if (own.length === 0 && rules === undefined) return veths;
-  const existing = new Set(namesOf(found, 'veth'));
-  const owned = new Set(endpoints.flatMap(({ cable, owner }) => (owner === undefined ? [] : cable)));
-  const isOrphan = (veth: string): boolean => existing.has(veth) && !owned.has(veth);
-  // The rules of an earlier run serve until the proxies and the owners of all veth pairs are known.
-  if (rules !== undefined && 'isUnknown' in rules && (!view.isSynced || [...existing].some(isOrphan))) {
-    return [rules, ...veths.filter(({ name }) => existing.has(name) || !own.some(({ device }) => device === name))];
-  }
-  const orphans = itemsOf(found, 'isolation').flatMap((one) => one.previews.filter(({ device }) => isOrphan(device)));
-  const previews = [...own, ...orphans];
-  if (previews.length === 0) return veths;
-  const proxies = [...tasksWith('proxy', endpoints), ...view.proxies];
-  const gateways = plan.subnets.map(({ gateway }) => gateway);
-  return [{ kind: 'isolation', name: '', previews, proxies, gateways }, ...veths];
+/**
+ * The veth pairs of a network. In the proxy's network, any but the proxy's come with the rules that keep them apart.
+ * Those rules close a veth pair that they do not name.
+ */
+export function withIsolation(veths: readonly Item[], facts: IsolationFacts): readonly FoundItem[] {
+  const { network, view, endpoints, found, isComplete } = facts;
+  const rules = found.filter(({ kind }) => kind === 'isolation');
+  const existing = namesOf(found, 'veth');
+  const owned = endpoints.filter(({ owner }) => owner !== undefined);
+  const hasOrphans = existing.some((veth) => !owned.some(({ cable }) => cable === veth));
+  const isProxyNetwork = view.proxies.length > 0 || owned.some((one) => isProxy(one) || one.owner?.attachment.added);
+  if (!isProxyNetwork) return hasOrphans ? [...rules, ...veths] : veths;
+  const proxies = owned.filter(isProxy);
+  const hasOnlyProxies = [...existing, ...namesOf(veths, 'veth')].every((veth) =>
+    proxies.some(({ cable }) => cable === veth),
+  );
+  if (hasOnlyProxies) return veths;
+  // New rules would cut off the proxies and tasks that are not known yet. Until then, nothing more is connected.
+  const awaitsOwners = hasOrphans && !isComplete && rules.some((item) => 'isUnknown' in item);
+  if (!view.isSynced || awaitsOwners) return [...rules, ...veths.filter(({ name }) => existing.includes(name))];
+  const bridged = ({ cable: device, address, mac }: LocalEndpoint) => ({ device, address, mac });
+  const isolation: Item = {
+    kind: 'isolation',
+    name: '',
+    tasks: owned.filter((one) => !isProxy(one)).map(bridged),
+    proxies: proxies.map(bridged),
+    remote: [...view.proxies, ...view.balancers],
+    ownAddresses: [network.balancer, ...network.plan.subnets.map(({ gateway }) => gateway)],
+  };
+  return [isolation, ...veths];
 }
 
-function tasksWith(role: TaskAttachment['role'], endpoints: readonly LocalEndpoint[]): readonly BridgedTask[] {
-  return endpoints
-    .filter(({ owner }) => owner?.attachment.role === role)
-    .map(({ cable: device, address, mac }) => ({ device, address, mac }));
+export function isProxy({ owner }: LocalEndpoint): boolean {
+  return owner?.attachment.role === 'proxy';
 }

@@ -34,7 +34,7 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
     { kind: 'bridge', name: '', mac: bridgeMac(network, found) },
     { kind: 'tuning', name: '' },
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
-    ...withIsolation(veths, { plan, view, endpoints, found }),
+    ...withIsolation(veths, { network, view, endpoints, found, isComplete }),
     ...clampOf(plan, source, facts.linkMtu),
     ...(facts.maySend
       ? [...tunnelsOf(plan, node, source, mtu), ...view.routes]

@@ -131,7 +131,7 @@ function diversionChains(diversions: readonly Diversion[]): Rules['chains'] {
   const diverted: string[] = [];
   const refused: string[] = [];
   for (const { address, port, to, isGone } of diversions) {
-    const match = `ip daddr ${address} ${port === undefined ? 'meta l4proto tcp' : `tcp dport ${port}`}`;
+    const match = `ip daddr ${address} tcp dport ${port}`;
     if (to === undefined) refused.push(`${match} ct state new reject with icmp type host-unreachable`);
     else diverted.push(`${match} dnat to ${to}`);
     if (isGone) refused.push(`${match} reject with tcp reset`);

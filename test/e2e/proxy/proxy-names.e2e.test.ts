@@ -82,9 +82,8 @@ requires(PROXY_LAB)("names in the proxy's network", () => {
     }
   });
 
-  it("lead to another stack's service only with the network's name", async () => {
-    expect(await answers('test_web', 'prod_api.swarm-proxy')).toBe('prod_api');
-    for (const name of ['prod_api', 'api.swarm-proxy'])
+  it("do not lead to another stack's service", async () => {
+    for (const name of ['prod_api', 'prod_api.swarm-proxy', 'tasks.prod_far.swarm-proxy', 'api.swarm-proxy'])
       expect(await answers('test_web', name)).toContain('bad address');
   });
 

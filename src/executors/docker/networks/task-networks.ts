@@ -1,7 +1,7 @@
 import { TemporaryError, type Controller } from '../../../agent/exec/index.js';
 import { isIngressNetwork, type Task } from '../../../api/index.js';
 import { errorText, refusal, type WakeUp } from '../../../base/index.js';
-import { joinsProxyNetwork, type OverlayNetworks } from '../../../overlay/index.js';
+import { isRouted, type OverlayNetworks } from '../../../overlay/index.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { checkIsolationRules } from '../../../platform/network/isolation.js';
 import { isPreviewTask } from '../../../specs/labels.js';
@@ -73,7 +73,7 @@ export class TaskNetworks {
 
   /** Sets the networks up, and keeps them until {@link withdraw}. */
   async make(signal: AbortSignal): Promise<void> {
-    if (isPreviewTask(this.task.spec)) await this.#checkIsolation(signal);
+    await this.#checkIsolation(signal);
     this.keep();
     await this.untilConnected(signal);
     for (const use of this.#uses) await this.networks.make(use, signal);
@@ -141,11 +141,11 @@ export class TaskNetworks {
   }
 
   async #checkIsolation(signal: AbortSignal): Promise<void> {
-    await checkBridgeIsolates(this.engine, signal);
-    if (!joinsProxyNetwork(this.task)) return;
+    if (isPreviewTask(this.task.spec)) await checkBridgeIsolates(this.engine, signal);
+    if (!isRouted(this.task)) return;
     if (this.#overlay === undefined) {
       throw refusal(
-        'this node cannot isolate a preview, because it takes no part in overlay networks: its log says why',
+        'this node cannot keep routed services apart, because it takes no part in overlay networks: its log says why',
       );
     }
     await checkIsolationRules();
