@@ -23,6 +23,7 @@ import {
   LinkedController,
   newId,
   SetMap,
+  splitHostPort,
   SwarmError,
   WakeUp,
   type Clock,
@@ -41,6 +42,8 @@ import { SigningQueue } from './signing-queue.js';
 export interface CaServerDeps extends ClusterSignerDeps {
   readonly store: Store;
   readonly clock: Clock;
+  /** Why no new node may have this address for the containers' packets. */
+  readonly joinObstacle?: (dataHost: string) => string | undefined;
 }
 
 /** Retries if a new node id is already taken. Source: SwarmKit. */
@@ -163,7 +166,7 @@ export class CaServer implements Component {
     });
   }
 
-  async #issue(request: IssueNodeCertificateRequest, { peer }: CallContext): Promise<IssueReply> {
+  async #issue(request: IssueNodeCertificateRequest, { peer, remoteAddr }: CallContext): Promise<IssueReply> {
     if (request.csr.length === 0) throw invalid('InvalidArgument');
     this.#requireRunning();
     const cluster = this.#readyCluster();
@@ -178,6 +181,9 @@ export class CaServer implements Component {
     if (NodeSpec_Availability[request.availability] === undefined) {
       throw invalid(`availability: ${String(request.availability)} is not known`);
     }
+    const obstacle = this.#deps.joinObstacle?.(request.dataHost || (remoteAddr && splitHostPort(remoteAddr).host));
+    // Nodes do not repeat a request that is invalid.
+    if (obstacle !== undefined) throw invalid(obstacle);
     await parseCsr(this.#deps.crypto, request.csr);
     return this.#admit(request, role, cluster);
   }

@@ -42,6 +42,8 @@ export interface JoinRequest {
   /** If empty, the node trusts the first root that a manager sends, and only a cluster without tokens admits it. */
   readonly token: string;
   readonly availability?: NodeSpec_Availability;
+  /** The address that the user has given for the containers' packets. */
+  readonly dataHost?: string;
 }
 
 /** Attempts per step. The manager may have been demoted, so the next attempt asks another. Source: SwarmKit. */
@@ -199,14 +201,14 @@ export class CertificateClient {
   async #requestCertificate(
     proof: RpcCredentials,
     csr: Uint8Array,
-    { token, availability = NodeSpec_Availability.ACTIVE }: JoinRequest,
+    { token, availability = NodeSpec_Availability.ACTIVE, dataHost = '' }: JoinRequest,
     remoteOnly: boolean,
     signal: AbortSignal,
   ): Promise<Uint8Array> {
     const manager = new Reconnecting(this.#deps.connector, proof, remoteOnly);
     try {
       const { nodeId } = await this.#call(signal, (options) =>
-        createClient(NodeCA, manager.channel).issueNodeCertificate({ csr, token, availability }, options),
+        createClient(NodeCA, manager.channel).issueNodeCertificate({ csr, token, availability, dataHost }, options),
       );
       // Repeat until there is a certificate, a refusal, or an abort. The CA may be without a leader for long.
       for (let failures = 1, others = 0; ; failures++) {

@@ -12,11 +12,11 @@ export type NetworkFlags = Pick<DaemonSettings, 'gossipRelay' | 'overlayNetworks
  * disabled the relay.
  */
 export function createNode(
-  flags: NetworkFlags & Pick<DaemonSettings, 'exec'>,
+  flags: NetworkFlags & Pick<DaemonSettings, 'exec' | 'encrypt'>,
   given: NodeOptions,
   deps: NodeDeps,
 ): Node {
-  const options = { ...given, noExec: !flags.exec };
+  const options = { ...given, noExec: !flags.exec, ...(flags.encrypt === false && { encrypt: false }) };
   const { gossipRelay } = flags;
   const isWanted =
     typeof gossipRelay === 'boolean' ? gossipRelay : !isLoopbackHost(splitHostPort(given.listenRemoteApi).host);

@@ -40,7 +40,7 @@ export function createLocalNode(
         world.setAddresses(options.advertiseRemoteApi, dataPathAddr);
         current.node = createNode(
           settings,
-          { ...options, timing: raftTiming(settings) },
+          { ...options, dataPathAddr, timing: raftTiming(settings) },
           { ...deps, lostAddress: () => local.lostAddress(runningInterfaces()) },
         );
         return current.node;

@@ -22,5 +22,7 @@ export interface DaemonSettings extends RaftFlags, AccessFlags, UserFlags {
   /** An embedded node on loopback leaves the gossip's port alone: no engine of another machine could reach it. */
   readonly gossipRelay: boolean | 'unless on loopback';
   readonly exec: boolean;
+  /** False: a swarm that this node creates is not encrypted, even at a public address. */
+  readonly encrypt?: boolean | undefined;
   readonly overlayNetworks: boolean;
 }

@@ -54,6 +54,8 @@ export interface World {
 export interface WorldDeps {
   readonly log: Logger;
   readonly engineTls?: EngineTls | undefined;
+  /** How its user declines encryption. Default: by swarmd's flag. */
+  readonly declineEncryption?: string;
   /** Default: the one of ours that the settings name. */
   readonly createExecutor?: CreateExecutor | undefined;
 }
@@ -61,6 +63,7 @@ export interface WorldDeps {
 /** Creates the implementations for these settings. Throws InvalidArgument that names a wrong flag. */
 export async function createWorld(flags: DaemonSettings, given: WorldDeps): Promise<World> {
   const { log, engineTls, createExecutor = createOurExecutor } = given;
+  const { declineEncryption = 'start swarmd with --no-encrypt' } = given;
   const clock = new SystemClock();
   const random = new CryptoRandom();
   const refusal = overlayRefusal(flags);
@@ -130,12 +133,21 @@ export async function createWorld(flags: DaemonSettings, given: WorldDeps): Prom
       openDatabase: (path) => new SqliteAgentDatabase(path, clock).open(),
       openLogs: (path) => nodeLogs(path, { clock }),
       hostAddress,
+      requireEsp: refusal === undefined ? (host) => requireEsp(host, declineEncryption) : undefined,
       loopDelay: new EventLoopDelay(LOOP_RESOLUTION_MS),
       productVersion: PRODUCT_VERSION,
       recoverLine: (isLocked) => recoverLine(flags, isLocked),
     },
     removeTasks: (nodeId) => removeTasks(nodeId, NEVER),
   };
+}
+
+async function requireEsp(host: string, decline: string): Promise<void> {
+  const { checkEsp } = await import('../platform/network/esp-check.js');
+  await checkEsp(
+    host.includes(':') ? 6 : 4,
+    `${decline} to accept clear text, because a new swarm at ${host} encrypts`,
+  );
 }
 
 /** Names the program by its path, because `sudo` may not find it. Never holds the key itself: it goes into the log. */

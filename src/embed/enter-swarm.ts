@@ -74,7 +74,7 @@ async function startNewNode({ options, world, local }: Start, signal: AbortSigna
   const { join } = options;
   try {
     if (join !== undefined) await local.join({ ...common, remoteAddrs: [join.address], joinToken: join.token }, signal);
-    else await local.init({ ...common, ...NEW_SWARM });
+    else await local.init({ ...common, ...NEW_SWARM, encrypt: options.encrypt });
   } catch (error) {
     const cause = error instanceof ApiError && isSwarmError(error.cause) ? error.cause : error;
     const named = withListenFlag(cause, { listen: addresses.listenAddr, controlSocket: controlSocketOf(options) });

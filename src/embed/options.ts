@@ -27,6 +27,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   join: ['{ address, token }, as invite() of a manager returns it', isObject],
   listen: ['IP:port, such as 0.0.0.0:2377', (value) => isIP(hostIn(value) ?? '') !== 0],
   advertise: ['an IP address that other nodes can reach, with or without a port', isAdvertisable],
+  encrypt: ['true or false', (value) => typeof value === 'boolean'],
   hostname: ['a text that is not empty', isText],
   labels: [`an object of texts, whose keys have no "=" and do not begin with ${ABILITY_LABEL_PREFIX}`, areLabels],
   controlSocket: PATH,
@@ -98,6 +99,8 @@ function shapeProblem(given: unknown): string | undefined {
 function combinationProblem(options: NodeOptions): string | undefined {
   const { engineAddr, executor, dockerSocket } = options;
   if (engineAddr !== undefined && executor !== 'docker') return "engineAddr is only for the executor 'docker'";
+  if (options.encrypt !== undefined && options.join !== undefined)
+    return 'encrypt is only for a new swarm: leave it out with join';
   if (dockerSocket === undefined) return undefined;
   if (resolve(dockerSocket) === controlSocketOf(options))
     return 'dockerSocket and controlSocket must be different paths';

@@ -76,6 +76,7 @@ async function run(options: NodeOptions, onEntered: (parts: Parts) => void, sign
   const hasRemoteEngine = settings.engineAddr.startsWith('tcp://');
   const world = await createWorld(settings, {
     log: loggerOn(options.logger),
+    declineEncryption: 'pass encrypt: false',
     engineTls: hasRemoteEngine ? await engineTls({}, { disk, environment: process.env }) : undefined,
     createExecutor: typeof executor === 'object' ? customExecutor(executor) : undefined,
   });

@@ -17,6 +17,8 @@ export interface NodeOptions {
   readonly listen?: string | undefined;
   /** The IP address at which other nodes reach this one, with or without a port. Default: this machine's own. */
   readonly advertise?: string | undefined;
+  /** Whether a new swarm encrypts the traffic of containers. Default: if the node has a public address. */
+  readonly encrypt?: boolean | undefined;
   /** The node's name in lists and constraints. Default: the machine's. */
   readonly hostname?: string | undefined;
   /** For constraints such as `engine.labels.runtime==threads`. */

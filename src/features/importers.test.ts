@@ -66,6 +66,7 @@ const ASSEMBLERS = [
   'src/manager/rehearsal.ts',
   'src/manager/stack-changes.ts',
   'src/node/damaged-log.ts',
+  'src/node/manager-options.ts',
   'src/node/node.ts',
   'src/node/restore.ts',
   'src/node/swarm-node.ts',

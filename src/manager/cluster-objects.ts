@@ -3,6 +3,7 @@ import {
   CertificateSchema,
   ClusterSchema,
   durationFromMs,
+  ENCRYPTED_OPTION,
   EncryptionKeySchema,
   IssuanceStatus_State,
   DEFAULT_VXLAN_PORT,
@@ -14,6 +15,7 @@ import {
   NodeSchema,
   type NodeSpec_Availability,
   NodeSpec_Membership,
+  OVERLAY_DRIVER,
   PREDEFINED_NETWORK_LABEL,
   PREDEFINED_NETWORKS,
   RaftMemberStatus_Reachability,
@@ -26,6 +28,7 @@ import {
 } from '../api/index.js';
 import { newId, type Random } from '../base/index.js';
 import { KEEP_IMAGES_DEFAULT, KEEP_IMAGES_LABEL } from '../features/disks/model/index.js';
+import { NETWORK_OPTIONS_LABEL } from '../features/encryption/model/labels.js';
 import { by, type WriteTransaction } from '../store/index.js';
 
 /** Settings of a new cluster. Source: SwarmKit. */
@@ -56,21 +59,25 @@ export interface NewClusterFacts {
   /** Encrypts the managers' files at rest. If undefined, autolock is off. */
   readonly unlockKey: Uint8Array | undefined;
   readonly externalCas?: readonly ExternalCA[];
+  /** Whether its networks are encrypted. Undefined: they are not, but nobody has chosen that. */
+  readonly encrypt?: boolean | undefined;
 }
 
 export function newCluster(facts: NewClusterFacts): Cluster {
+  const networkOptions = facts.encrypt === true ? { [NETWORK_OPTIONS_LABEL]: ENCRYPTED_OPTION } : undefined;
   return create(ClusterSchema, {
     id: facts.clusterId,
     rootCa: facts.rootCa,
     defaultAddressPool: [...facts.defaultAddressPool],
     subnetSize: facts.subnetSize,
     VXLANUDPPort: facts.dataPathPort === 0 ? DEFAULT_VXLAN_PORT : facts.dataPathPort,
+    acceptsClearText: facts.encrypt === false,
     unlockKeys:
       facts.unlockKey === undefined
         ? []
         : [create(EncryptionKeySchema, { subsystem: MANAGER_SUBSYSTEM, key: facts.unlockKey })],
     spec: {
-      annotations: { name: CLUSTER_NAME, labels: { [KEEP_IMAGES_LABEL]: KEEP_IMAGES_DEFAULT } },
+      annotations: { name: CLUSTER_NAME, labels: { [KEEP_IMAGES_LABEL]: KEEP_IMAGES_DEFAULT, ...networkOptions } },
       orchestration: { taskHistoryRetentionLimit: DEFAULTS.taskHistoryRetentionLimit },
       raft: {
         snapshotInterval: DEFAULTS.snapshotInterval,
@@ -93,13 +100,16 @@ export function newCluster(facts: NewClusterFacts): Cluster {
 const INGRESS_NAME = 'ingress';
 
 /** Network for ports published in ingress mode. The allocator fills in its drivers and addresses. */
-export function newIngressNetwork(random: Random): Network {
+export function newIngressNetwork(random: Random, isEncrypted = false): Network {
   return create(NetworkSchema, {
     id: newId(random),
     spec: {
       annotations: { name: INGRESS_NAME },
       ingress: true,
-      driverConfig: create(DriverSchema),
+      driverConfig: create(
+        DriverSchema,
+        isEncrypted ? { name: OVERLAY_DRIVER, options: { [ENCRYPTED_OPTION]: '' } } : {},
+      ),
       ipam: create(IPAMOptionsSchema, { driver: create(DriverSchema) }),
     },
   });

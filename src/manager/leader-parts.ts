@@ -34,6 +34,7 @@ export interface NewClusterOptions {
   readonly subnetSize: number;
   readonly dataPathPort: number;
   readonly externalCas?: readonly ExternalCA[];
+  readonly encrypt?: boolean | undefined;
 }
 
 export interface LeaderDeps {
@@ -92,7 +93,7 @@ async function ensureCluster(deps: LeaderDeps): Promise<void> {
       if (fresh === undefined) throw noCluster();
       const unlockKey = fresh.autoLock ? generateUnlockKey(random) : undefined;
       tx.create('cluster', newCluster({ ...fresh, clusterId, unlockKey }));
-      tx.create('network', newIngressNetwork(random));
+      tx.create('network', newIngressNetwork(random, fresh.encrypt));
     }
     ensurePredefinedNetworks(tx, random);
     ensureOwnNode(tx, {

@@ -15,9 +15,11 @@ import { membershipService, raftServices, withSecondMember, type PeerTransport }
 import { auditedService } from '../features/audit/manager/index.js';
 import type { ActKind } from '../features/automation/manager/index.js';
 import { holdsSwarmKeys } from '../features/backups/model/index.js';
+import { clearTextObstacle } from '../features/encryption/model/index.js';
 import { PullLogins } from '../features/logins/model/index.js';
 import type { BoundService, RpcNetwork } from '../rpc/index.js';
 import { runOf, runsOf } from '../specs/job-kinds.js';
+import { by } from '../store/index.js';
 import { AgentRequests } from './agent-requests/index.js';
 import { Allocator } from './allocator/index.js';
 import { controlService } from './control-api/index.js';
@@ -89,7 +91,9 @@ export function createServices(deps: ServicesDeps): ManagerServices {
       observeSchedulingDelay: (delayMs) => metrics.schedulingDelay.observe(delayMs),
     },
   );
-  const ca = new CaServer({ clusterId }, { ...base, ...certificateDeps(deps) });
+  const joinObstacle = (dataHost: string): string | undefined =>
+    store.view((tx) => clearTextObstacle(dataHost, tx.get('cluster', clusterId), tx.find('network', by.all())));
+  const ca = new CaServer({ clusterId }, { ...base, ...certificateDeps(deps), joinObstacle });
   const logBroker = new LogBroker({}, { ...base, cron: { runOf, runsOf } });
   const isWanted = (id: string): boolean =>
     store.view((tx) => tx.get('node', id))?.spec?.desiredRole === NodeRole.MANAGER;

@@ -11,6 +11,7 @@ import {
   type WebCrypto,
 } from '../ca/index.js';
 import type * as ManagerCode from './manager-code.js';
+import { encryptedHost, givenDataHost } from './manager-options.js';
 import type { NodeOptions } from './options.js';
 
 export interface Identity {
@@ -29,6 +30,8 @@ export interface IdentityDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly connector: CaConnector;
+  readonly hostAddress: (isNewCluster: boolean) => string;
+  readonly requireEsp?: ((host: string) => Promise<void>) | undefined;
   readonly loadManager: () => Promise<typeof ManagerCode>;
 }
 
@@ -47,6 +50,8 @@ export async function obtainIdentity(options: NodeOptions, deps: IdentityDeps, s
         'joinToken: a token is only valid with joinAddr, the address of a manager',
       );
     }
+    const host = encryptedHost(options, deps.hostAddress);
+    if (host !== undefined) await deps.requireEsp?.(host);
     const { createCluster } = await deps.loadManager();
     const { security, rootCa } = await createCluster({ nowMs, fips: false }, deps);
     deps.log.info({ 'node.id': security.peer.nodeId, 'cluster.id': security.peer.clusterId }, 'created a new cluster');
@@ -57,6 +62,7 @@ export async function obtainIdentity(options: NodeOptions, deps: IdentityDeps, s
   const request = {
     token: joinTokenIn(options.joinToken ?? ''),
     availability: options.availability ?? NodeSpec_Availability.ACTIVE,
+    dataHost: givenDataHost(options),
   };
   return { security: await client.join(request, known, signal), newRootCa: undefined, isKnown: false };
 }

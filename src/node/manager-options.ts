@@ -1,4 +1,6 @@
 import { NodeSpec_Availability, type RootCA } from '../api/index.js';
+import { isUnspecifiedHost, parseIp, splitHostPort } from '../base/index.js';
+import { isPublicHost } from '../features/encryption/model/public-hosts.js';
 import type { ManagerOptions } from '../manager/index.js';
 import type { NodeOptions } from './options.js';
 
@@ -16,16 +18,37 @@ export function managerOptions(
     controlSocket: options.listenControlApi,
     availability: options.availability ?? NodeSpec_Availability.ACTIVE,
     forceNewCluster: options.forceNewCluster ?? false,
-    ...(newRootCa === undefined ? {} : { newCluster: newCluster(options, newRootCa) }),
+    ...(newRootCa === undefined ? {} : { newCluster: newCluster(options, newRootCa, hostAddress) }),
     ...(snapshotIntervalEntries === undefined ? {} : { snapshotIntervalEntries }),
     ...(keptEntries === undefined ? {} : { keptEntries }),
     ...(timing === undefined ? {} : { timing }),
   };
 }
 
-function newCluster(options: NodeOptions, rootCa: RootCA): NonNullable<ManagerOptions['newCluster']> {
+/** The address from which a new cluster must send the containers' packets encrypted. Undefined if it need not. */
+export function encryptedHost(
+  options: NodeOptions,
+  hostAddress: (isNewCluster: boolean) => string,
+): string | undefined {
+  const { host } = splitHostPort(options.advertiseRemoteApi ?? advertiseDefault(options, () => hostAddress(true)));
+  const dataHost = options.dataPathAddr || host;
+  return (options.encrypt ?? [host, dataHost].some(isPublicHost)) ? dataHost : undefined;
+}
+
+/** The address that a joining node was given for the containers' packets. Empty: the one that the leader sees. */
+export function givenDataHost({ dataPathAddr, advertiseRemoteApi }: NodeOptions): string {
+  const host = dataPathAddr || (advertiseRemoteApi === undefined ? '' : splitHostPort(advertiseRemoteApi).host);
+  return parseIp(host) === undefined || isUnspecifiedHost(host) ? '' : host;
+}
+
+function newCluster(
+  options: NodeOptions,
+  rootCa: RootCA,
+  hostAddress: (isNewCluster: boolean) => string,
+): NonNullable<ManagerOptions['newCluster']> {
   return {
     rootCa,
+    encrypt: encryptedHost(options, hostAddress) === undefined ? options.encrypt : true,
     autoLock: options.autoLockManagers ?? false,
     defaultAddressPool: options.defaultAddressPool ?? [],
     subnetSize: options.subnetSize ?? 0,

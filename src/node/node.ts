@@ -80,6 +80,8 @@ export interface NodeDeps extends HostDeps {
    * throws if there are several.
    */
   readonly hostAddress: (isNewCluster: boolean) => string;
+  /** Throws unless the kernel can encrypt packets from this address. Absent if the node has no overlay networks. */
+  readonly requireEsp?: ((host: string) => Promise<void>) | undefined;
   /** The command line that recovers this manager from a damaged log. */
   readonly recoverLine?: (isLocked: boolean) => string;
 }

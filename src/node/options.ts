@@ -15,6 +15,8 @@ export interface NodeOptions {
   readonly listenRemoteApi: string;
   /** Address for connections from other nodes. Default: the address that this host uses to reach others. */
   readonly advertiseRemoteApi?: string;
+  /** IP address for the containers' packets. Absent or empty: the advertised one. */
+  readonly dataPathAddr?: string;
   /** Path of the local control socket. */
   readonly listenControlApi: string;
   /** Refuses exec, attach, cp and port-forward through managers. */
@@ -23,6 +25,8 @@ export interface NodeOptions {
   readonly availability?: NodeSpec_Availability;
   /** Lock the managers of a new cluster: every start then needs the unlock key. */
   readonly autoLockManagers?: boolean;
+  /** Whether a new cluster encrypts its networks. Default: if this node has a public address. */
+  readonly encrypt?: boolean | undefined;
   /** Unlock key (raw bytes) for the node's private key. */
   readonly unlockKey?: Uint8Array;
   /** Address pools of a new cluster in CIDR form. Empty means 10.0.0.0/8. */

@@ -46,7 +46,7 @@ const RESTORE_ADVICE = [
 
 const CLEAR_TEXT_REASONS = {
   declined: 'you gave --no-encrypt',
-  'no esp': 'this kernel has no ESP; keep the nodes in a private network',
+  'no esp': 'this kernel has no ESP; nodes with public addresses cannot join',
   'in use': 'to change that, run: swarmctl cluster update --network-opt encrypted',
 };
 

@@ -53,6 +53,7 @@ export function checkFlags(flags: DaemonFlags, isGiven: (flag: keyof DaemonFlags
   }
   if (flags.joinAddr !== undefined) {
     if (isGiven('externalCa')) throw invalid('--external-ca and --join-addr: the cluster that is joined has its own');
+    if (isGiven('encrypt')) throw invalid('--no-encrypt and --join-addr: the cluster that is joined decides it');
     if (isGiven('autolock')) throw invalid('--autolock and --join-addr: the cluster that is joined decides it');
   }
   if (flags.importDocker !== undefined) {

@@ -127,6 +127,7 @@ function addClusterOptions(program: Command): void {
       [],
     )
     .option('--autolock', 'lock a new cluster’s managers: the unlock key is then needed at every start')
+    .option('--no-encrypt', 'leave a new swarm unencrypted, even at a public address')
     .option('--unlock-key-file <file>', 'file with the key that unlocks this manager (SWMKEY-1-…)')
     .option('--unlock-key <key>', 'the key itself; others on this machine can see it')
     .option(

@@ -234,6 +234,7 @@ export class LocalNode {
       const runner = this.#run(start, {
         availability,
         autoLockManagers: request.autoLockManagers,
+        ...(request.encrypt === undefined ? {} : { encrypt: request.encrypt }),
         forceNewCluster: request.forceNewCluster,
         ...(unlockKey === undefined ? {} : { unlockKey }),
       });

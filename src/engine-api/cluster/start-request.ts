@@ -27,6 +27,8 @@ export interface InitRequest {
   readonly dataPathPort: number;
   readonly forceNewCluster: boolean;
   readonly autoLockManagers: boolean;
+  /** Our addition. Undefined: the swarm encrypts if the node has a public address. */
+  readonly encrypt?: boolean | undefined;
   /** As the request spells it. Empty means active. */
   readonly availability: string;
   /** Undefined if the request had none: the cluster then stores the default pool. */

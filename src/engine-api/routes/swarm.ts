@@ -52,6 +52,7 @@ async function initSwarm(context: RouteContext, request: HttpRequest): Promise<H
     dataPathPort: request.version.lessThan('1.40') ? 0 : body.unsigned32('DataPathPort'),
     forceNewCluster,
     autoLockManagers: body.boolean('AutoLockManagers'),
+    ...(body.has('Encrypt') && { encrypt: body.boolean('Encrypt') }),
     availability: body.string('Availability'),
     defaultAddressPool: poolsKnown && body.has('DefaultAddrPool') ? body.strings('DefaultAddrPool') : undefined,
     subnetSize: poolsKnown ? body.unsigned32('SubnetSize') : 0,

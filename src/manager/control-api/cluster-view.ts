@@ -23,6 +23,7 @@ export function redactedCluster(cluster: Cluster): Cluster {
     defaultAddressPool: ownPool ? cluster.defaultAddressPool : [...DEFAULT_ADDRESS_POOL],
     subnetSize: ownPool ? cluster.subnetSize : DEFAULT_SUBNET_SIZE,
     VXLANUDPPort: cluster.VXLANUDPPort === 0 ? DEFAULT_VXLAN_PORT : cluster.VXLANUDPPort,
+    acceptsClearText: cluster.acceptsClearText,
   };
 }
 

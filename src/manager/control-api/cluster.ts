@@ -17,7 +17,11 @@ import {
 import { Code, SwarmError } from '../../base/index.js';
 import { withKeepImages } from '../../features/disks/model/index.js';
 import { withLogLimits } from '../../features/logs/model/limits.js';
-import { changeIngress, withNetworkOptions } from '../../features/encryption/model/cluster-options.js';
+import {
+  acceptsClearText,
+  changeIngress,
+  withNetworkOptions,
+} from '../../features/encryption/model/cluster-options.js';
 import { unexpired } from './blacklist.js';
 import { redactedCluster } from './cluster-view.js';
 import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
@@ -56,7 +60,8 @@ export function clusterHandlers(control: ControlContext): Handlers<'getCluster' 
           if (!equals(RootCASchema, old.rootCa ?? create(RootCASchema), seen)) return undefined;
           const rootCa = withTokens(control, old, desired, rotation);
           const wanted = withNetworkOptions(tx, spec, old, networkOptions);
-          tx.update('cluster', updatedCluster(control, { ...old, rootCa }, wanted, clusterVersion, rotation));
+          const changed = { ...old, rootCa, acceptsClearText: acceptsClearText(old, networkOptions) };
+          tx.update('cluster', updatedCluster(control, changed, wanted, clusterVersion, rotation));
           const cluster = redactedCluster(written(tx, 'cluster', clusterId));
           if (networkOptions === undefined) return { cluster };
           const ingress = changeIngress(tx, cluster, networkOptions, (next) => createNetwork(tx, control, next));

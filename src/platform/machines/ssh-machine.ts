@@ -76,9 +76,12 @@ const INSTALL = {
   tarball: `sh ${STAGED}/files/swarmkit-ts/install.sh`,
 } as const;
 
-/** `docker swarm join` takes its token only as an argument, which every user of the machine could read. */
-const JOIN_PROGRAM = `
-const options = { socketPath: '${API_SOCKET}', method: 'POST', path: '/swarm/join', headers: { 'Content-Type': 'application/json' } };
+/**
+ * Sends its input to the Engine API. `docker swarm join` takes its token only as an argument, which every user of the
+ * machine could read, and `docker swarm init` cannot decline encryption.
+ */
+const POST_PROGRAM = `
+const options = { socketPath: '${API_SOCKET}', method: 'POST', path: process.argv[1], headers: { 'Content-Type': 'application/json' } };
 const fail = (text) => { console.error(text); process.exit(1); };
 require('node:http').request(options, async (response) => {
   const body = await require('node:stream/consumers').text(response);
@@ -241,21 +244,17 @@ class SshMachine implements Machine {
     return said.replaceAll(/^# /gm, '').match(/^(warning: |npm's copy ).*/gm) ?? [];
   }
 
-  async init(address: string): Promise<void> {
-    await this.#change(
-      'creating the swarm',
-      `${DOCKER_SWARM} init --advertise-addr ${shellQuoted(address)} >/dev/null`,
-    );
+  async init(address: string, encrypt?: false): Promise<void> {
+    await this.#post('creating the swarm', '/swarm/init', { AdvertiseAddr: address, Encrypt: encrypt });
   }
 
   async join(address: string, managers: readonly string[], token: string): Promise<void> {
-    const request = { ListenAddr: '0.0.0.0', AdvertiseAddr: address, RemoteAddrs: managers, JoinToken: token };
-    await this.#change(
-      'joining',
-      `${START_TIMEOUT} ${RUNNING_NODE} -e ${shellQuoted(JOIN_PROGRAM)}`,
-      1,
-      JSON.stringify(request),
-    );
+    await this.#post('joining', '/swarm/join', { AdvertiseAddr: address, RemoteAddrs: managers, JoinToken: token });
+  }
+
+  async #post(what: string, path: string, request: object): Promise<void> {
+    const script = `${START_TIMEOUT} ${RUNNING_NODE} -e ${shellQuoted(POST_PROGRAM)} ${path}`;
+    await this.#change(what, script, 1, JSON.stringify({ ListenAddr: '0.0.0.0', ...request }));
   }
 
   async nodes(): Promise<readonly NodeSummary[] | undefined> {

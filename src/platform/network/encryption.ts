@@ -1,9 +1,11 @@
-import { Code, errorText, SwarmError } from '../../base/index.js';
 import { itemsOf, namesOf, type Changes, type FoundItem, type ItemOf } from '../../overlay/index.js';
-import { espProbe } from './esp-support.js';
+import { checkEsp } from './esp-check.js';
 import { chain, Table, type Rules } from './tables.js';
 import { runBatch, runTool } from './tools.js';
 import { xfrmItems, xfrmSteps } from './xfrm.js';
+
+const WITHOUT_ESP =
+  'create the network without encryption, after swarmctl cluster update --network-opt-rm encrypted if the swarm has that option';
 
 const NO_GUARD: Changes = { put: [], remove: [{ kind: 'guard', name: '' }] };
 
@@ -30,23 +32,13 @@ export class Encryption {
   /** Stops at a failure of the guard: tunnels wait for the blocking policy, and so for the guard too. */
   async apply(changes: Changes): Promise<void> {
     for (const { version } of itemsOf(changes.put, 'guard')) {
-      await checkKernel(version);
+      await checkEsp(version, WITHOUT_ESP);
       await this.#guards[version].apply(undefined, changes);
       await this.#guards[version === 4 ? 6 : 4].apply(undefined, NO_GUARD);
     }
     await runBatch(undefined, 'ip', xfrmSteps(changes));
     if (namesOf(changes.remove, 'guard').length === 0) return;
     for (const table of Object.values(this.#guards)) await table.apply(undefined, NO_GUARD);
-  }
-}
-
-async function checkKernel(version: 4 | 6): Promise<void> {
-  try {
-    await runTool(undefined, espProbe(version));
-  } catch (cause) {
-    const remedy = `install the modules esp${version} and xfrm_user, or create the network without encryption, after swarmctl cluster update --network-opt-rm encrypted if the swarm has that option`;
-    const reason = `the kernel of this node has no ESP: ${remedy} (${errorText(cause)})`;
-    throw new SwarmError(Code.FAILED_PRECONDITION, reason, { cause });
   }
 }
 

@@ -11,8 +11,8 @@ import {
 } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { changeNetworkOptions, type NetworkOptionsEvent } from '../../../features/encryption/client/network-options.js';
-import { clearTextNetworks } from '../../../features/encryption/model/findings.js';
 import {
+  clearTextNetworks,
   defaultNetworkOptions,
   encryptsByDefault,
   managersWithoutNetworkOptions,

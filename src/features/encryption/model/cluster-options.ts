@@ -53,6 +53,11 @@ export function withNetworkOptions(
   return withLabels(spec, { [NETWORK_OPTIONS_LABEL]: texts.length === 0 ? undefined : texts.join(',') });
 }
 
+/** Whether the operator has chosen clear text, now or before. Networks of that time may outlast a later change. */
+export function acceptsClearText(old: Cluster, change: NetworkOptionsChange | undefined): boolean {
+  return old.acceptsClearText || change?.remove.includes(ENCRYPTED_OPTION) === true;
+}
+
 /**
  * Networks cannot change, so this replaces the ingress network, unless it is in use. One transaction does it: the swarm
  * is never without one, and no other network can take its subnet.

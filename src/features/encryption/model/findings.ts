@@ -1,17 +1,9 @@
-import {
-  isEncryptedNetwork,
-  isIngressNetwork,
-  networkDriverScope,
-  networkName,
-  stackOf,
-  type Finding,
-  type Network,
-  type Node,
-} from '../../../api/index.js';
+import { isIngressNetwork, networkName, stackOf, type Finding, type Network, type Node } from '../../../api/index.js';
 import { argv, listOf, remedy, type Remedy } from '../../../base/index.js';
 import { stockManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
+  clearTextNetworks,
   encryptsByDefault,
   INCOMPATIBLE_ENGINE_REMEDY,
   managersWithoutNetworkOptions,
@@ -26,13 +18,6 @@ export function encryptionFindings(tx: ReadTransaction, nowMs: number): readonly
   const nodes = tx.find('node', by.all());
   return [...incompatibleEngines(nodes), ...clearText(tx.find('network', by.all())), ...ignoringManagers(nodes)].map(
     (fact) => ({ ...fact, id: fact.code, subject: '', sinceMs: nowMs }),
-  );
-}
-
-/** The overlay networks without encryption. */
-export function clearTextNetworks(networks: readonly Network[]): readonly Network[] {
-  return networks.filter(
-    (network) => networkDriverScope(network.spec?.driverConfig) === 'global' && !isEncryptedNetwork(network),
   );
 }
 

@@ -1,9 +1,12 @@
 import {
   ENCRYPTED_OPTION,
+  isEncryptedNetwork,
   MTU_OPTION,
+  networkDriverScope,
   nodeName,
   NodeRole,
   type Cluster,
+  type Network,
   type NetworkOptionsChange,
   type Node,
 } from '../../../api/index.js';
@@ -36,6 +39,13 @@ export function defaultNetworkOptions(cluster: Cluster | undefined): NetworkOpti
 
 export function encryptsByDefault(cluster: Cluster | undefined): boolean {
   return ENCRYPTED_OPTION in defaultNetworkOptions(cluster);
+}
+
+/** The overlay networks without encryption. */
+export function clearTextNetworks(networks: readonly Network[]): readonly Network[] {
+  return networks.filter(
+    (network) => networkDriverScope(network.spec?.driverConfig) === 'global' && !isEncryptedNetwork(network),
+  );
 }
 
 /** Each option as `key` or `key=value`, sorted. */

@@ -2,6 +2,7 @@ import { DEFAULT_VXLAN_PORT } from '../../../api/index.js';
 import { splitHostPort } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import type { NetworkOptionsEvent } from '../../encryption/client/network-options.js';
+import { isPublicHost } from '../../encryption/model/index.js';
 import { chooseAddress, type AddressChoice } from './checks.js';
 import type { Build, Facts, Machine, PackageFile, RestoredSwarm, RestoreSource, Workstation } from './machine.js';
 import { choosePackage } from './packages.js';
@@ -14,9 +15,8 @@ import type { SwarmView } from './swarm-view.js';
 const PEERS_MAX = 32;
 const PEERS_BY_SSH_MAX = 5;
 
-const NO_ESP =
-  'the swarm encrypts its traffic, and this kernel cannot: install one with ESP (the modules esp4 and xfrm_user, ' +
-  'and AES-GCM), or turn encryption off with "swarmctl cluster update --network-opt-rm encrypted"';
+const INSTALL_ESP = 'and this kernel cannot: install one with ESP (the modules esp4 and xfrm_user, and AES-GCM)';
+const NO_ESP = `the swarm encrypts its traffic, ${INSTALL_ESP}, or turn encryption off with "swarmctl cluster update --network-opt-rm encrypted"`;
 
 export interface AddRequest {
   readonly target: SshTarget;
@@ -85,14 +85,14 @@ export async function prepare(
   adding: AddContext,
   facts: Facts,
 ): Promise<{ readonly prepared?: Prepared; readonly problems: readonly string[] }> {
-  const { machine, packages, swarm, report } = adding;
+  const { machine, packages, report } = adding;
   const file = choosePackage(packages, facts);
   // Addresses cannot be listed without the program `ip`. Another check reports that it is missing.
   const choice = facts.missingPrograms.includes('ip') ? undefined : await addressOf(adding, facts);
   const address = choice !== undefined && 'address' in choice ? choice.address : undefined;
   const problems = [
     ...(choice !== undefined && 'problem' in choice ? [choice.problem] : []),
-    ...(choice !== undefined && swarm?.isEncrypted === true && !(await machine.canEncrypt()) ? [NO_ESP] : []),
+    ...(address === undefined ? [] : await encryptionProblems(adding, address)),
   ];
   if (typeof file === 'string') return { problems: [file, ...problems] };
   await report({ kind: 'copying', file });
@@ -112,6 +112,21 @@ export async function prepare(
     await machine.restore(adding.request.restore, address, 'staged');
   }
   return { prepared: { file, build, address }, problems };
+}
+
+async function encryptionProblems(
+  { machine, request, swarm }: AddContext,
+  address: string,
+): Promise<readonly string[]> {
+  if (swarm !== undefined) {
+    const problem = swarm.isEncrypted && !(await machine.canEncrypt()) ? NO_ESP : swarm.joinObstacle(address);
+    return problem === undefined ? [] : [problem];
+  }
+  const mustEncrypt = isPublicHost(address) && request.encrypt !== false && request.restore === undefined;
+  if (!mustEncrypt || (await machine.canEncrypt())) return [];
+  return [
+    `a swarm at the public address ${address} encrypts its traffic, ${INSTALL_ESP}, or accept clear text with --no-encrypt`,
+  ];
 }
 
 /** A machine that joins takes the address from which it reaches the managers, as with `docker swarm join`. */

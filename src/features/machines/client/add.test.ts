@@ -6,6 +6,7 @@ import { Fleet, TOKENS, type FakeMachine } from './fleet.test-helper.js';
 
 const INIT = '--context prod node add root@m1 --init';
 const JOIN = '--context prod node add root@m2 --manager';
+const PUBLIC = '100.128.0.1';
 const INIT_CHANGES = ['m1 install', 'm1 config', 'm1 setup', 'm1 init', 'context prod'];
 const JOIN_CHANGES = ['m2 install', 'm2 config', 'm2 setup', 'm2 join'];
 
@@ -87,10 +88,24 @@ describe('node add --init', () => {
     },
   );
 
-  it('says so if the traffic is in clear text', async () => {
+  it('says so if the traffic of a private address is in clear text', async () => {
     m1.hasEsp = false;
     expect(await ok(INIT)).toContain('NOT encrypted: this kernel has no ESP');
     expect(await networkOptions()).toContain('none');
+  });
+
+  it('refuses a public address that cannot encrypt, unless that is declined', async () => {
+    m1.hasEsp = false;
+    const init = `${INIT} --advertise-addr ${PUBLIC}`;
+    expect(await refused(init)).toMatch(/public address 100\.128\.0\.1 encrypts.*--no-encrypt/s);
+    expect(await ok(`${init} --no-encrypt`)).toContain('NOT encrypted: you gave --no-encrypt');
+    expect(await ok(`${JOIN} --advertise-addr 100.128.0.2 --no-port-check`)).toContain('root@m2');
+  });
+
+  it('leaves a swarm in clear text closed to public addresses', async () => {
+    m1.hasEsp = false;
+    await ok(INIT);
+    expect(await refused(`${JOIN} --advertise-addr ${PUBLIC}`)).toContain(`would cross the public address ${PUBLIC}`);
   });
 
   it('does not encrypt a swarm later that was left in clear text', async () => {

@@ -187,7 +187,9 @@ async function enterSwarm(
   if (!isInSwarm(await machine.gatherFacts())) {
     const role = request.manager === true ? 'manager' : 'worker';
     await (swarm === undefined
-      ? step({ kind: 'creating swarm', address }, () => machine.init(address))
+      ? step({ kind: 'creating swarm', address }, () =>
+          machine.init(address, request.encrypt === false ? false : undefined),
+        )
       : step({ kind: 'joining', address, role }, () => machine.join(address, swarm.managers, swarm.tokens[role])));
   }
   return nodeIdOf(await machine.gatherFacts());
@@ -220,7 +222,10 @@ async function configure(adding: AddContext, nodeId: string, step: TakeStep): Pr
   );
 }
 
-/** Turns on encryption, but only in a new and empty swarm: another may have been left unencrypted on purpose. */
+/**
+ * A swarm at a public address is encrypted from its creation. This turns encryption on at a private one, but only in a
+ * new and empty swarm: another may have been left unencrypted on purpose.
+ */
 async function encrypt(
   { connection, machine, request, report }: AddContext,
   isNew: boolean,

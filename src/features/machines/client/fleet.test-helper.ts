@@ -254,15 +254,18 @@ export class FakeMachine implements Machine {
     return [];
   }
 
-  async init(): Promise<void> {
-    await this.#begin();
+  async init(_address: string, encrypt?: false): Promise<void> {
+    await this.#begin(encrypt === false);
     this.#changed('init');
   }
 
-  async #begin(): Promise<void> {
+  async #begin(acceptsClearText = false): Promise<void> {
     const { world } = this.fleet;
     const spec = { annotations: { name: 'default' } };
-    await world.put('cluster', create(ClusterSchema, { id: 'cluster', spec, rootCa: { joinTokens: TOKENS } }));
+    await world.put(
+      'cluster',
+      create(ClusterSchema, { id: 'cluster', spec, acceptsClearText, rootCa: { joinTokens: TOKENS } }),
+    );
     const ingress = { annotations: { name: 'ingress' }, ingress: true, driverConfig: { name: 'overlay' } };
     await world.put('network', create(NetworkSchema, { id: 'ingress', spec: ingress }));
     await this.#enterSwarm('manager');

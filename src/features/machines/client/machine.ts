@@ -34,7 +34,7 @@ export interface Machine extends AsyncDisposable {
   restore(source: RestoreSource, address: string, program: 'staged' | 'installed'): Promise<RestoredSwarm>;
   /** Starts the installed swarmd, with its current flags or else with these. Returns the remarks of the setup. */
   setUp(keepsFlags: boolean, flags?: readonly string[]): Promise<readonly string[]>;
-  init(address: string): Promise<void>;
+  init(address: string, encrypt?: false): Promise<void>;
   join(address: string, managers: readonly string[], token: string): Promise<void>;
   /** On a manager: the nodes, as the leader sees them. Undefined if none answers. */
   nodes(): Promise<readonly NodeSummary[] | undefined>;

@@ -18,7 +18,7 @@ import { refusal, splitHostPort } from '../../../base/index.js';
 import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { memberCount, memberKeyOf } from '../../../specs/members.js';
 import type { Connection } from '../../connection.js';
-import { encryptsByDefault } from '../../encryption/model/index.js';
+import { clearTextObstacle, encryptsByDefault } from '../../encryption/model/index.js';
 import { SSH_LABEL } from '../model/index.js';
 import type { MemberSummary, NodeSummary } from './machine.js';
 import type { Peer } from './ports.js';
@@ -32,6 +32,8 @@ export interface SwarmView {
   readonly tokens: { readonly worker: string; readonly manager: string };
   readonly dataPort: number;
   readonly isEncrypted: boolean;
+  /** Why the leader would refuse a node with this address. */
+  readonly joinObstacle: (address: string) => string | undefined;
   /** How far the manager's clock is ahead of this computer's. */
   readonly clockAheadMs: number;
 }
@@ -43,6 +45,7 @@ export async function viewSwarm(connection: Connection, contextHost: string | un
   const [cluster] = (await control.listClusters({}, call)).clusters;
   const tokens = cluster?.rootCa?.joinTokens;
   if (!tokens?.worker.startsWith('SWMTKN-')) throw refusal('only an admin may add nodes: use the context of one');
+  const { networks } = await control.listNetworks({}, call);
   const { self } = await operator.examine({}, call);
   const clockAheadMs = msFromTimestamp(self?.now) - clock.nowMs();
   const peers = nodes
@@ -58,6 +61,7 @@ export async function viewSwarm(connection: Connection, contextHost: string | un
     tokens,
     dataPort: cluster?.VXLANUDPPort || DEFAULT_VXLAN_PORT,
     isEncrypted: await isEncrypted(connection),
+    joinObstacle: (address) => clearTextObstacle(address, cluster, networks),
     clockAheadMs,
   };
 }
