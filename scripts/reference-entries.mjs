@@ -316,7 +316,6 @@ export const LABELS = {
     'the revision has run, but not long enough to count as good. Its `stack.state` says `good` already',
   ],
   'attachment.': ['container', '`swarmd`', 'marks a standalone container with the id of its network attachment'],
-  dns: ['container', 'older releases of `swarmd`', 'its original DNS servers, separated by commas'],
 };
 
 /** Variables that the programs read: which programs, and what for. */

@@ -3,4 +3,3 @@
 export const LABEL_PREFIX = 'com.swarmkit.';
 export const ATTACHMENT_LABEL_PREFIX = 'com.swarmkit.attachment.';
 export const ABILITY_LABEL_PREFIX = 'com.swarmkit.can.';
-export const NAME_SERVERS_LABEL = 'com.swarmkit.dns';

@@ -13,11 +13,16 @@ let directory: string;
 let server: HttpServer;
 let state: string;
 let warnings: string[];
+let containers: readonly object[];
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'engine-swarm-'));
   warnings = [];
-  const info = async () => ({ status: 200, body: JSON.stringify({ Swarm: { LocalNodeState: state } }) });
+  containers = [];
+  const info = async ({ path }: { readonly path: string }) => ({
+    status: 200,
+    body: JSON.stringify(path.includes('/containers/json') ? containers : { Swarm: { LocalNodeState: state } }),
+  });
   server = await HttpServer.listen({ kind: 'unix', path: join(directory, 'engine.sock') }, { handle: info });
 });
 
@@ -61,4 +66,15 @@ describe('an engine that is in a swarm itself', () => {
     await check(new SimDisk(), 'nobody.sock');
     expect(warnings).toEqual([]);
   });
+});
+
+it('refuses an engine with containers in macvlan copies of overlay networks, and names only those', async () => {
+  const id = 'a'.repeat(25);
+  state = 'inactive';
+  containers = [
+    { Id: 'task', HostConfig: { NetworkMode: `swarm-${id}` } },
+    { Id: 'plain', HostConfig: { NetworkMode: 'bridge' }, NetworkSettings: { Networks: { [`swarm_${id}`]: {} } } },
+    { Id: 'new', HostConfig: { NetworkMode: `overlay-${id}` }, NetworkSettings: { Networks: { 'swarm-proxy': {} } } },
+  ];
+  await expect(check(new SimDisk())).rejects.toThrow(/ rm --force task plain$/);
 });

@@ -1,4 +1,5 @@
 import { refusal, within, type Clock, type Disk, type Logger } from '../base/index.js';
+import { refuseMacvlanContainers, type ListedContainer } from '../migrations/macvlan-containers.js';
 import { DockerClient, type EngineInfo, type EngineTls } from '../platform/index.js';
 import type { DaemonSettings } from './settings.js';
 
@@ -6,7 +7,8 @@ import type { DaemonSettings } from './settings.js';
 const ANSWER_TIMEOUT_MS = 5_000;
 
 /**
- * Checks whether the engine is in a swarm itself: it would need the same ports and networks.
+ * Refuses an engine with containers that this program cannot serve. Also checks whether the engine is in a swarm itself:
+ * it would need the same ports and networks.
  * @param nodeDir state of this node. A new node is refused; for an existing node there is only a warning.
  * @throws SwarmError FailedPrecondition with the remedies.
  */
@@ -17,7 +19,13 @@ export async function checkEngineSwarm(
   { disk, clock, log }: { readonly disk: Pick<Disk, 'exists'>; readonly clock: Clock; readonly log: Logger },
   signal: AbortSignal,
 ): Promise<void> {
-  if (executor !== 'docker' || !(await isEngineInSwarm(new DockerClient(engineAddr, tls), clock, signal))) return;
+  if (executor !== 'docker') return;
+  const all = { path: '/containers/json', query: { all: true } };
+  refuseMacvlanContainers(
+    (await askOnce<ListedContainer[]>(new DockerClient(engineAddr, tls), all, clock, signal)) ?? [],
+    engineAddr,
+  );
+  if (!(await isEngineInSwarm(new DockerClient(engineAddr, tls), clock, signal))) return;
   const message =
     `the Docker Engine at ${engineAddr} is in a swarm itself: take over that swarm (--import-docker), ` +
     `take the engine out (docker -H ${engineAddr} swarm leave), or name another with --engine-addr`;
@@ -27,14 +35,23 @@ export async function checkEngineSwarm(
 
 /** False if the engine does not answer. Closes the client. */
 export async function isEngineInSwarm(client: DockerClient, clock: Clock, signal: AbortSignal): Promise<boolean> {
+  const info = await askOnce<EngineInfo>(client, { path: '/info' }, clock, signal);
+  return (info?.Swarm?.LocalNodeState ?? 'inactive') !== 'inactive';
+}
+
+async function askOnce<T>(
+  client: DockerClient,
+  request: { readonly path: string; readonly query?: { readonly all: boolean } },
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<T | undefined> {
   try {
-    const { Swarm: swarm } = await within(clock, ANSWER_TIMEOUT_MS, signal, (limited) =>
-      client.json<EngineInfo>({ method: 'GET', path: '/info' }, limited),
+    return await within(clock, ANSWER_TIMEOUT_MS, signal, (limited) =>
+      client.json<T>({ method: 'GET', ...request }, limited),
     );
-    return (swarm?.LocalNodeState ?? 'inactive') !== 'inactive';
   } catch {
     signal.throwIfAborted();
-    return false;
+    return undefined;
   } finally {
     client.close();
   }

@@ -73,7 +73,7 @@ export function testEndpoint(
     endpoint,
   };
   const container = { sandbox: `/netns/${number}` };
-  const names = { name: `web.${number}`, serviceId: 's', serviceName: 'web', nameServers: [], asksGateway: false };
+  const names = { name: `web.${number}`, serviceId: 's', serviceName: 'web', nameServers: [] };
   const task: LocalTask = { ...names, state: 'ready', attachments: [attachment], container, ...fields };
   return {
     ...endpoint,

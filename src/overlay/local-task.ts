@@ -25,7 +25,7 @@ import { version4Of } from './plan.js';
 
 /** What the engine says about a task's container. */
 export interface SeenContainer
-  extends Pick<LocalTask, 'name' | 'nameServers' | 'asksGateway' | 'localAddresses' | 'hostnameAddress' | 'container'> {
+  extends Pick<LocalTask, 'name' | 'nameServers' | 'localAddresses' | 'hostnameAddress' | 'container'> {
   /** By network id. */
   readonly endpoints: Readonly<Record<string, Pick<TaskAttachment, 'ownAliases' | 'endpoint'>>>;
 }
@@ -49,7 +49,6 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
     endpoints: undefined,
     name: taskName(task),
     nameServers: [],
-    asksGateway: false,
   };
   const hostname = task.spec?.runtime.case === 'container' ? task.spec.runtime.value.hostname : '';
   const overlays = overlaysOf(task);

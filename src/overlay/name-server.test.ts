@@ -113,10 +113,9 @@ describe('the name server', () => {
     expect(await ask(name, { asker })).toMatchObject({ hasWaited });
   });
 
-  it('passes other names to the engine, unless it is away or has asked itself', async () => {
+  it('passes other names to the engine, unless it is away', async () => {
     expect((await ask('books.example')).asked).toEqual(['engine']);
     expect((await ask('books.example', { isEngineAway: true })).asked).toEqual(['good']);
-    expect((await ask('books.example', { asker: { asksGateway: true } })).asked).toEqual(['good']);
   });
 
   it.each([

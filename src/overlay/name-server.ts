@@ -148,10 +148,8 @@ export class NameServer {
 
   async #forward(question: Question, client: DnsClient): Promise<Buffer | undefined> {
     const { machine } = this.deps;
-    if (!client.asksGateway) {
-      const answer = await machine.askEngine(client.container, question);
-      if (answer !== 'away' && !leadsToNeighbour(answer, client)) return answer;
-    }
+    const ofEngine = await machine.askEngine(client.container, question);
+    if (ofEngine !== 'away' && !leadsToNeighbour(ofEngine, client)) return ofEngine;
     if (client.isInternal) return undefined;
     for (const host of client.nameServers.length > 0 ? client.nameServers : await machine.nameServers()) {
       const answer = await machine.askServer(host, question);

@@ -90,8 +90,6 @@ export interface LocalTask {
   readonly attachments: readonly TaskAttachment[];
   /** Empty: those of the engine. */
   readonly nameServers: readonly string[];
-  /** Up to release 0.5.0, containers had the network's gateway as the name server behind the engine's resolver. */
-  readonly asksGateway: boolean;
   readonly keepsClientIp?: true;
   /** When the task was created, if it takes over the addresses of the task before it. The younger of two wins. */
   readonly heirSinceMs?: number;

@@ -20,11 +20,8 @@ import {
 /** Number of letters of the network id in device names, which have at most 15 characters. */
 const ID_LETTERS = 12;
 
-/** Up to release 0.5.0, all containers of a network shared this veth pair, through a macvlan on its other end. */
-export const MACVLAN_VETH = 'containers';
-
 /** The start of MAC addresses that end with an IPv4 address. Source: Docker Engine. */
-export const MAC_PREFIX = '02:42:';
+const MAC_PREFIX = '02:42:';
 
 /** Prefix of the devices that route to other nodes. */
 export const TUNNEL_PREFIX = 'vx-';

@@ -1,8 +1,7 @@
 import type { LocalEndpoint, NetworkFacts } from './facts.js';
-import { withPrefixLength } from './plan.js';
+import { macOf, withPrefixLength } from './plan.js';
 import { balancerKey, endpointEntry, ENDPOINTS, ownNamesEntry, peerEntry, PEERS, startingKey } from './records.js';
 import { isProxy } from './wanted-isolation.js';
-import { bridgeMac } from './wanted-network.js';
 
 /** An entry of this node in the gossip of a network. */
 export interface Announcement {
@@ -35,7 +34,7 @@ export function announcementsOf(facts: NetworkFacts): readonly Announcement[] | 
   // Nodes that await their upgrade let only what has the proxy's role reach a preview.
   const balancerRole = endpoints.some(isProxy) ? 'proxy' : undefined;
   return [
-    location({ id: balancerKey(balancer), address: balancer, mac: bridgeMac(network, found) }, balancerRole),
+    location({ id: balancerKey(balancer), address: balancer, mac: macOf(balancer) }, balancerRole),
     ...endpoints.map((endpoint) => location(endpoint)),
     ...(plan.isIngress ? [] : endpoints.flatMap(namesWhileStarting)),
     ...endpoints.flatMap(({ id: key, containerExists, owner }) => {

@@ -12,8 +12,6 @@ export interface DnsClient {
   readonly networks: readonly OverlayPlan[];
   /** Its place in the proxy's network, where it finds no names. */
   readonly shared: TaskAttachment | undefined;
-  /** Whether its questions have passed the engine's resolver already. */
-  readonly asksGateway: boolean;
   readonly nameServers: readonly string[];
   /** Whether all its networks are internal. */
   readonly isInternal: boolean;
@@ -53,7 +51,6 @@ export function wantedContainers(
       container,
       networks: named.map(({ plan }) => plan).sort(inSearchOrder),
       shared,
-      asksGateway: own.some(({ owner }) => owner?.task.asksGateway),
       nameServers: task?.nameServers ?? [],
       isInternal: own.every(({ plan }) => plan.isInternal),
       isUnnamed: own.some(({ owner }) => owner?.task.serviceId === '' && owner.task.state === 'starting'),
@@ -67,7 +64,7 @@ export function wantedContainers(
       ...own.flatMap(shieldOf),
       ...deliveryOf(task, own, gatewayBridge),
       ...own.flatMap((one) => returnRoutesOf(one, one.plan, views.get(one.networkId))),
-      ...(client.asksGateway || asked === undefined ? [] : [redirectOf(asked, diversions)]),
+      ...(asked === undefined ? [] : [redirectOf(asked, diversions)]),
     ];
     places.push({ place: { kind: 'container', container }, items });
   }

@@ -1,8 +1,8 @@
 import { withOthers } from './difference.js';
 import type { NetworkFacts, OwnAddress } from './facts.js';
-import { itemsOf, namesOf, type FoundItem, type Item } from './items.js';
-import type { GatewayBridge, LocalNetwork } from './node-spec.js';
-import { innerMtu, MAC_PREFIX, macOf, MACVLAN_VETH, versionOf, type OverlayPlan } from './plan.js';
+import { namesOf, type FoundItem, type Item } from './items.js';
+import type { GatewayBridge } from './node-spec.js';
+import { innerMtu, macOf, versionOf, type OverlayPlan } from './plan.js';
 import { keptAtBalancer } from './wanted-clients.js';
 import { withIsolation } from './wanted-isolation.js';
 
@@ -27,11 +27,12 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
     ...[balancer, ...virtual].map((address) => `${address}/32`),
   ]);
   const known = new Set([...endpoints, ...facts.lost].map(({ cable }) => cable));
-  const kept = namesOf(found, 'veth').filter((name) => name === MACVLAN_VETH || !(isComplete || known.has(name)));
+  const kept = namesOf(found, 'veth').filter((name) => !isComplete && !known.has(name));
   const names = new Set([...kept, ...endpoints.map(({ cable }) => cable)]);
   const veths = [...names].map((name): Item => ({ kind: 'veth', name, mtu }));
   const items: FoundItem[] = [
-    { kind: 'bridge', name: '', mac: bridgeMac(network, found) },
+    // With this MAC address, the ARP caches on other nodes stay right after a reboot.
+    { kind: 'bridge', name: '', mac: macOf(balancer) },
     { kind: 'tuning', name: '' },
     ...[...addresses].map((name): Item => ({ kind: 'address', name })),
     ...withIsolation(veths, { network, view, endpoints, found, isComplete }),
@@ -50,15 +51,6 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
   const ports = keptAtBalancer(view.ports, gatewayBridge);
   const reachable = { endpoints: view.endpoints, localEndpoints: view.localEndpoints };
   return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, ...reachable }];
-}
-
-/**
- * The MAC address follows from the node's address, so that the ARP caches on other nodes stay right after a reboot. For
- * the same reason, a bridge keeps the random one that an earlier release gave it.
- */
-export function bridgeMac({ balancer }: LocalNetwork, found: readonly FoundItem[]): string {
-  const [bridge] = itemsOf(found, 'bridge');
-  return bridge === undefined || bridge.mac.startsWith(MAC_PREFIX) ? macOf(balancer) : bridge.mac;
 }
 
 function clampOf(plan: OverlayPlan, source: string, linkMtu = Infinity): readonly Item[] {

@@ -5,7 +5,6 @@ import type { Facts } from './facts.js';
 import { OWN_HOST, testEndpoint, testFacts, testPlan } from './facts.test-helper.js';
 import { itemKey, itemsOf, namesOf, type FoundItem } from './items.js';
 import { networkPlace, placeKey } from './machine.js';
-import { MACVLAN_VETH } from './plan.js';
 import { ENDPOINTS, PEERS } from './records.js';
 import { viewOf } from './view.js';
 import { wantedState } from './wanted.js';
@@ -96,11 +95,11 @@ describe('the wanted state', () => {
     expect(resultWith(3)).toEqual({ disconnected: [old], veths: [] });
   });
 
-  it('keeps unknown veth pairs until all tasks are listed, and that of a macvlan permanently', () => {
-    const facts = withVeths('unknown', MACVLAN_VETH);
+  it('keeps unknown veth pairs until all tasks are listed', () => {
+    const facts = withVeths('unknown');
     const early = { ...facts, spec: { ...facts.spec, isComplete: false } };
-    expect(namesOf(itemsAt(early), 'veth')).toEqual(['unknown', MACVLAN_VETH]);
-    expect(namesOf(itemsAt(facts), 'veth')).toEqual([MACVLAN_VETH]);
+    expect(namesOf(itemsAt(early), 'veth')).toEqual(['unknown']);
+    expect(namesOf(itemsAt(facts), 'veth')).toEqual([]);
   });
 
   it('keeps what an earlier process has left until the other nodes were state', () => {

@@ -3,9 +3,6 @@ import { Filters } from '../http/index.js';
 import type { MachineEngine } from './machine-engine.js';
 import type { MachineNetwork } from './network-lookup.js';
 
-/** The engine's default network. Up to release 0.5.0, it carried the published ports of containers in macvlan copies. */
-const DEFAULT_BRIDGE = 'bridge';
-
 /** The network settings of a container. */
 export interface NetworkedContainer {
   readonly HostConfig?: { readonly NetworkMode?: string } | null;
@@ -27,7 +24,6 @@ interface CopiedNetwork {
   readonly name: string;
   readonly engineId: string;
   readonly engineName: string;
-  readonly driver: string | undefined;
 }
 
 /**
@@ -42,11 +38,9 @@ export class CopiedNetworks {
     const call = { method: 'GET', path: '/networks', query } as const;
     const copies = (await machine.json<readonly MachineNetwork[] | null>(call, signal)) ?? [];
     return new CopiedNetworks(
-      copies.flatMap(({ Id: engineId, Name: engineName, Driver: driver, Labels }) => {
+      copies.flatMap(({ Id: engineId, Name: engineName, Labels }) => {
         const id = Labels?.[NETWORK_COPY_LABEL];
-        return id === undefined
-          ? []
-          : [{ id, name: Labels?.[NETWORK_NAME_LABEL] ?? engineName, engineId, engineName, driver }];
+        return id === undefined ? [] : [{ id, name: Labels?.[NETWORK_NAME_LABEL] ?? engineName, engineId, engineName }];
       }),
     );
   }
@@ -58,7 +52,7 @@ export class CopiedNetworks {
         const id = endpoint?.DriverOpts?.[ENDPOINT_OPTIONS.network];
         const name = task.networks.find(({ network }) => network?.id === id)?.network?.spec?.annotations?.name;
         if (id === undefined || name === undefined) return [];
-        return [{ id, name, engineId: endpoint?.NetworkID ?? '', engineName, driver: undefined }];
+        return [{ id, name, engineId: endpoint?.NetworkID ?? '', engineName }];
       }),
     );
   }
@@ -71,14 +65,12 @@ export class CopiedNetworks {
   container<T extends NetworkedContainer>(container: T): T {
     const { HostConfig, NetworkSettings } = container;
     const mode = this.#byName(HostConfig?.NetworkMode ?? '');
-    const endpoints = Object.entries(NetworkSettings?.Networks ?? {})
-      .filter(([name]) => mode?.driver !== 'macvlan' || name !== DEFAULT_BRIDGE)
-      .map(([name, endpoint]) => {
-        const network = this.#byName(name);
-        return network === undefined
-          ? [name, endpoint]
-          : [network.name, { ...withoutOwnOptions(endpoint), NetworkID: network.id }];
-      });
+    const endpoints = Object.entries(NetworkSettings?.Networks ?? {}).map(([name, endpoint]) => {
+      const network = this.#byName(name);
+      return network === undefined
+        ? [name, endpoint]
+        : [network.name, { ...withoutOwnOptions(endpoint), NetworkID: network.id }];
+    });
     return {
       ...container,
       ...(mode === undefined ? {} : { HostConfig: { ...HostConfig, NetworkMode: mode.name } }),

@@ -111,12 +111,12 @@ test('the filter is-task selects containers by their label', async () => {
 
 describe('containers in networks of the swarm', () => {
   const labels = { 'com.docker.swarm.network.id': 'id-blue', 'com.docker.swarm.network.name': 'blue' };
-  const copy = machineNetwork('aa44', 'swarm-id-blue', { Driver: 'macvlan', Labels: labels });
+  const copy = machineNetwork('aa44', 'overlay-id-blue', { Driver: 'swarmkit-ts-overlay', Labels: labels });
   const inEngine = {
     Id: 'c1',
     Labels: null,
-    HostConfig: { NetworkMode: 'swarm-id-blue' },
-    NetworkSettings: { Networks: { bridge: {}, 'swarm-id-blue': { NetworkID: 'aa44', IPAddress: '10.0.1.5' } } },
+    HostConfig: { NetworkMode: 'overlay-id-blue' },
+    NetworkSettings: { Networks: { 'overlay-id-blue': { NetworkID: 'aa44', IPAddress: '10.0.1.5' } } },
   };
   const shown = {
     Id: 'c1',
@@ -146,7 +146,7 @@ describe('containers in networks of the swarm', () => {
 
   const event = (id: string, name: string, type: string): string =>
     `{"Type":"network","Action":"connect","Actor":{"ID":"${id}","Attributes":{"container":"c1","name":"${name}","type":"${type}"}},"timeNano":1234567890123456789}`;
-  const lines = [event('aa44', 'swarm-id-blue', 'macvlan'), event('aa22', 'near', 'bridge')];
+  const lines = [event('aa44', 'overlay-id-blue', 'swarmkit-ts-overlay'), event('aa22', 'near', 'bridge')];
 
   test.each([
     ['blue', ['id-blue']],

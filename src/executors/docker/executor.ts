@@ -109,7 +109,7 @@ export class DockerExecutor implements Executor {
     this.#imageDisk = new ImageDisk(this.#engine);
     this.#facts = new EngineFacts(this.#engine);
     this.#usage = new EngineUsage(this.#engine, this.#imageDisk);
-    this.#networks = new NodeNetworks(this.#engine, options.stateDir, deps);
+    this.#networks = new NodeNetworks(this.#engine, deps);
     this.#overlay = this.#networks.overlay;
     this.networkProblems = this.#overlay?.problems ?? lastingProblem(options.networkObstacle, deps.clock.nowMs());
     this.paths = this.#overlay;

@@ -9,7 +9,7 @@ it('removes our dead sockets, and leaves live ones and those of other plugins', 
   const directory = mkdtempSync(`${tmpdir()}/plugins-`);
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const ended = await servePlugin('ended', {}, directory);
-  for (const name of ['swarmkit-ts-overlay-0123456789ab', 'swarmkit-ts-0123456789ab', 'other'])
+  for (const name of ['swarmkit-ts-overlay-0123456789ab', 'other'])
     linkSync(`${directory}/ended.sock`, `${directory}/${name}.sock`);
   await ended[Symbol.asyncDispose]();
   await using _live = await servePlugin('swarmkit-ts-overlay-ba9876543210', {}, directory);

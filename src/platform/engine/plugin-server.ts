@@ -10,7 +10,7 @@ import { removeStaleSocket } from '../sockets/stale-socket.js';
 /** Where engines look for the sockets of plugins. Source: Docker Engine. */
 export const PLUGIN_DIRECTORY = '/run/docker/plugins';
 
-const OWN_SOCKET = /^swarmkit-ts-(overlay-)?[\da-f]{12}\.sock$/;
+const OWN_SOCKET = /^swarmkit-ts-overlay-[\da-f]{12}\.sock$/;
 
 /** A plugin's answers, by path. Each may throw. */
 export type PluginAnswers<Request> = Readonly<Record<string, (request: Partial<Request>) => object | Promise<object>>>;

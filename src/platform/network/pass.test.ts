@@ -34,7 +34,7 @@ it('needs no chain of the engine', () => {
   expect(passSteps('-P FORWARD DROP\n')).toEqual([`-I FORWARD 1 ${ACCEPT}`]);
 });
 
-it("removes the rule of release 0.5.0, but none of the operator's that use the mark", () => {
-  const listed = `-A DOCKER-USER ${ACCEPT}\n-A DOCKER-USER -m connmark --mark 0x53574b -j LOG\n`;
-  expect(passRemoval(listed)).toEqual([`-D DOCKER-USER ${ACCEPT}`]);
+it("removes its own rule, but none of the operator's that use the mark", () => {
+  const listed = `-A FORWARD ${ACCEPT}\n-A FORWARD -m connmark --mark 0x53574b -j LOG\n-A DOCKER-USER ${ACCEPT}\n`;
+  expect(passRemoval(listed)).toEqual([`-D FORWARD ${ACCEPT}`]);
 });

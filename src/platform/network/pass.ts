@@ -56,7 +56,7 @@ export function hasEngineChain(listed: string): boolean {
 
 /** Whether the operator has put rules into the chain for them. Engines before 28 end it with a `RETURN` of their own. */
 export function hasUserRules(listed: string): boolean {
-  const isOperators = (line: string): boolean => line !== `-A ${USER_CHAIN} -j RETURN` && !line.includes(OURS);
+  const isOperators = (line: string): boolean => line !== `-A ${USER_CHAIN} -j RETURN`;
   return listed.split('\n').some((line) => line.startsWith(`-A ${USER_CHAIN} `) && isOperators(line));
 }
 
@@ -66,8 +66,8 @@ export function overridesRules(listed: string): boolean {
   return passRemoval(listed).length > 0 && listed.split('\n').some(isOthers);
 }
 
-/** The commands that remove these rules. Releases up to 0.5.0 put one into the operator's chain. */
+/** The commands that remove these rules. */
 export function passRemoval(listed: string): readonly string[] {
-  const ours = new Set([`FORWARD ${OURS}ACCEPT`, `FORWARD ${OURS}${USER_CHAIN}`, `${USER_CHAIN} ${OURS}ACCEPT`]);
+  const ours = new Set([`FORWARD ${OURS}ACCEPT`, `FORWARD ${OURS}${USER_CHAIN}`]);
   return listed.split('\n').flatMap((line) => (ours.has(line.slice(3)) ? `-D ${line.slice(3)}` : []));
 }

@@ -126,9 +126,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
     const { name, address } = await lan.namespace();
     stranger = viewFrom(name);
     operatorRules = [`-A DOCKER-USER -s ${address}/32 -j DROP`, '-A DOCKER-USER -j RETURN'];
-    const leftByEarlierRelease = `-A DOCKER-USER -m connmark --mark ${MARK} -j ACCEPT`;
-    for (const rule of ['-F DOCKER-USER', leftByEarlierRelease, ...operatorRules])
-      await first.view.run(`iptables --wait ${rule}`);
+    for (const rule of ['-F DOCKER-USER', ...operatorRules]) await first.view.run(`iptables --wait ${rule}`);
     [manager, worker] = await Promise.all([addSwarmd(lab, first), addSwarmd(lab, second)]);
     // The tasks must outlast a slow restart of swarmd.
     await docker(`swarm init --advertise-addr ${manager.address} --dispatcher-heartbeat 1m`);
@@ -145,7 +143,7 @@ requires(MACHINES)('overlay networks on a machine that an operator has set up', 
     await shop.sees({ gateway: '10.12.0.1' });
   });
 
-  it("obeys the operator's rules in DOCKER-USER, and removes the rule of release 0.5.0", async () => {
+  it("obeys the operator's rules in DOCKER-USER", async () => {
     await expectFirewallToHold();
   });
 

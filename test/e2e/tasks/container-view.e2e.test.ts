@@ -62,7 +62,7 @@ const SETTINGS = [
 /** What stays different: a command in a task of a service, and its output in both swarms. */
 const DIFFERENCES = [
   {
-    reason: 'containers of 0.5.0 ask the gateway for names',
+    reason: 'our name server listens at the gateway',
     service: 'client',
     command: `nslookup -type=a -timeout=1 far ${SUBNETS.na}.1 2>&1 | grep -c ^Name`,
     stock: '0',

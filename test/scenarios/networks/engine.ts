@@ -115,7 +115,6 @@ export class Engine {
     return {
       name: taskName(task),
       nameServers: [],
-      asksGateway: false,
       container: { sandbox: sandbox?.path ?? '', process: { pid: 1, containerId: task.id } },
       endpoints: Object.fromEntries(seen),
     };

@@ -93,7 +93,7 @@ export class AttachmentController implements Controller {
     this.#networks.withdraw();
     const { joined } = await this.#poll(signal);
     const found = endpointIn(joined, this.#use);
-    if (joined !== undefined && found !== undefined) await this.#engine.disconnect(found.copy, joined.Id, signal);
+    if (joined !== undefined && found !== undefined) await this.#engine.disconnect(this.#use.name, joined.Id, signal);
   }
 
   async terminate(signal: AbortSignal): Promise<void> {
@@ -136,7 +136,7 @@ export class AttachmentController implements Controller {
     const container = await this.#engine.find<ContainerInspect>(`${containerPath(id)}/json`, signal);
     // While it creates a container, the engine already lists it, but does not find it by its id.
     if (container === undefined) return { hasLeft: !wasMadeHere };
-    const endpoint = endpointIn(container, this.#use)?.endpoint;
+    const endpoint = endpointIn(container, this.#use);
     const isHere = endpoint !== undefined && configuredAddress(endpoint) === configuredAddress(this.#use.endpoint);
     return isHere ? { joined: container, hasLeft: false } : { hasLeft: wasMadeHere };
   }

@@ -7,7 +7,6 @@ export interface NetworkCopy {
   readonly Name: string;
   readonly Driver: string;
   readonly Labels: Readonly<Record<string, string>> | null;
-  readonly Options?: Readonly<Record<string, string>> | null;
   readonly IPAM?: { readonly Driver?: string };
   readonly ConfigFrom?: { readonly Network?: string };
   /** Its running containers. The engine omits them in a list of networks. */

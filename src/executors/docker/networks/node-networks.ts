@@ -1,7 +1,6 @@
 import type { Node } from '../../../api/index.js';
 import { canceled, errorText, sleep } from '../../../base/index.js';
 import { OverlayNetworks } from '../../../overlay/index.js';
-import { AddressPlugin } from './address-plugin.js';
 import type { Engine } from '../engine/engine.js';
 import { EngineNetworks } from './engine-networks.js';
 import type { DockerExecutorDeps } from '../options.js';
@@ -16,14 +15,11 @@ const SWEEP_AFTER_MS = 30_000;
 export class NodeNetworks {
   readonly copies: EngineNetworks;
   readonly #engine: Engine;
-  readonly #addresses: AddressPlugin;
   readonly #gatewayBridge: GatewayBridgeUpkeep | undefined;
   #running: { readonly life: AbortController; readonly ended: Promise<unknown> } | undefined;
 
-  constructor(engine: Engine, stateDir: string, { networkProcess, clock, log }: DockerExecutorDeps) {
-    const addresses = new AddressPlugin(stateDir);
+  constructor(engine: Engine, { networkProcess, clock, log }: DockerExecutorDeps) {
     this.#engine = engine;
-    this.#addresses = addresses;
     if (networkProcess === undefined) {
       this.copies = new EngineNetworks(engine, undefined);
       return;
@@ -33,7 +29,7 @@ export class NodeNetworks {
     const gatewayBridge = new GatewayBridgeUpkeep(engine, (found) => overlay.setGatewayBridge(found));
     const { driver } = networkProcess;
     this.#gatewayBridge = gatewayBridge;
-    this.copies = new EngineNetworks(engine, new OverlayCopies({ engine, overlay, driver, addresses, gatewayBridge }));
+    this.copies = new EngineNetworks(engine, new OverlayCopies({ engine, overlay, driver, gatewayBridge }));
   }
 
   /** Undefined when this node cannot create overlay networks. */
@@ -70,7 +66,6 @@ export class NodeNetworks {
   async close(): Promise<void> {
     await this.#stop();
     await this.overlay?.close();
-    await this.#addresses.close();
   }
 
   async #stop(): Promise<void> {

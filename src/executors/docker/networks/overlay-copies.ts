@@ -3,11 +3,9 @@ import type { Network } from '../../../api/index.js';
 import { errorText, NEVER } from '../../../base/index.js';
 import { planOf, type OverlayNetworks } from '../../../overlay/index.js';
 import type { ContainerInspect, EngineEndpoint } from '../../../platform/docker-client/index.js';
-import { hasLink } from '../../../platform/network/links.js';
-import type { AddressPlugin } from './address-plugin.js';
 import { containerPath, networkPath, type Engine } from '../engine/engine.js';
 import { containersIn, copiesOf, runningIn, type NetworkCopy } from './network-copies.js';
-import { copyEndpoint, copyName, copyRequest, macvlanNames, NO_POOL } from './overlay-copy.js';
+import { copyEndpoint, copyName, copyRequest, NO_POOL } from './overlay-copy.js';
 import { checkOverlap, type GatewayBridgeUpkeep } from './gateway-bridge.js';
 
 export interface OverlayCopiesDeps {
@@ -15,14 +13,10 @@ export interface OverlayCopiesDeps {
   readonly overlay: OverlayNetworks;
   /** The name of our network driver. */
   readonly driver: string;
-  readonly addresses: AddressPlugin;
   readonly gatewayBridge: GatewayBridgeUpkeep;
 }
 
-/**
- * The engine's copies of overlay networks. Beside the one with our driver, a network keeps its macvlan copy while
- * containers of an earlier release run in it. One call at a time for each network.
- */
+/** The engine's copies of overlay networks. One call at a time for each network. */
 export class OverlayCopies {
   /** Ids of the networks whose earlier copies have been examined, and of those whose copy has no pool. */
   readonly #adopted = new Set<string>();
@@ -43,8 +37,7 @@ export class OverlayCopies {
   async adopt(network: Network, signal: AbortSignal): Promise<void> {
     if (this.#adopted.has(network.id)) return;
     for (const copy of await copiesOf(this.deps.engine, signal, network.id)) {
-      if (copy.Driver !== this.deps.driver) await this.serve(copy, signal);
-      if (await this.#isOutdated(copy, network, signal)) await this.#replace(copy, network, signal);
+      if (await this.#isOutdated(copy, signal)) await this.#replace(copy, network, signal);
     }
     this.#adopted.add(network.id);
   }
@@ -66,11 +59,9 @@ export class OverlayCopies {
     else this.#withoutPool.add(network.id);
   }
 
-  /** Waits until the plugins of a copy answer. Without them the engine can neither use nor remove it. */
-  async serve({ Driver, IPAM }: NetworkCopy, signal: AbortSignal): Promise<void> {
-    const { addresses, driver, overlay } = this.deps;
-    if (IPAM?.Driver === addresses.name) await addresses.open();
-    if (Driver === driver) await overlay.untilServed(signal);
+  /** Waits until the driver of a copy answers. Without it the engine can neither use nor remove the copy. */
+  async serve({ Driver }: NetworkCopy, signal: AbortSignal): Promise<void> {
+    if (Driver === this.deps.driver) await this.deps.overlay.untilServed(signal);
   }
 
   forget(networkId: string): void {
@@ -78,16 +69,15 @@ export class OverlayCopies {
     this.#withoutPool.delete(networkId);
   }
 
-  async #isOutdated(copy: NetworkCopy, { id }: Network, signal: AbortSignal): Promise<boolean> {
-    if (copy.Driver === this.deps.driver) {
-      if (copy.IPAM?.Driver !== NO_POOL || copy.Name !== copyName(id)) return false;
-    } else if (!macvlanNames(id).includes(copy.Name) || !hasLink(copy.Options?.['parent'] ?? '')) return true;
-    return (await runningIn(this.deps.engine, copy, signal)).length === 0;
+  /** A copy without a pool may get one now. */
+  async #isOutdated(copy: NetworkCopy, signal: AbortSignal): Promise<boolean> {
+    if (copy.Driver !== this.deps.driver) return true;
+    return copy.IPAM?.Driver === NO_POOL && (await runningIn(this.deps.engine, copy, signal)).length === 0;
   }
 
   /** Cannot be aborted once it has disconnected a container. */
   async #replace(copy: NetworkCopy, network: Network, signal: AbortSignal): Promise<void> {
-    const { engine, overlay, driver } = this.deps;
+    const { engine, overlay } = this.deps;
     await overlay.untilServed(signal);
     await this.deps.gatewayBridge.find(signal);
     const taken = new Map<string, EngineEndpoint>();
@@ -104,13 +94,6 @@ export class OverlayCopies {
       .callIfPresent({ method: 'DELETE', path: networkPath(copy.Id) }, NEVER)
       .catch(warn('cannot remove an outdated network from the engine', {}));
     await this.make(network, async () => undefined, NEVER);
-    if (taken.size > 0 && copy.Name !== copyName(network.id)) {
-      // Newer engines start a container only while a network has the name that it was created with.
-      const body = { ...copyRequest(network, driver, false), Name: copy.Name };
-      await engine
-        .call({ method: 'POST', path: '/networks/create', body }, NEVER)
-        .catch(warn('cannot keep the name of a network', {}));
-    }
     for (const [id, endpoint] of taken) {
       await engine
         .connect(copyName(network.id), id, this.endpoint(network, endpoint), NEVER)

@@ -14,21 +14,12 @@ export function copyName(networkId: string): string {
   return `overlay-${networkId}`;
 }
 
-/** The names of the macvlan copies of releases up to 0.5.0. */
-export function macvlanNames(networkId: string): readonly string[] {
-  return [`swarm-${networkId}`, `swarm_${networkId}`];
-}
-
-/** A container's endpoint in the copy with this name, or in the macvlan copy of the same network. */
+/** A container's endpoint in the copy with this name. */
 export function endpointIn(
   container: ContainerInspect | undefined,
-  { name, networkId }: { readonly name: string; readonly networkId: string },
-): { readonly copy: string; readonly endpoint: EngineEndpoint } | undefined {
-  for (const copy of [name, ...macvlanNames(networkId)]) {
-    const endpoint = container?.NetworkSettings?.Networks?.[copy];
-    if (endpoint !== undefined) return { copy, endpoint };
-  }
-  return undefined;
+  { name }: { readonly name: string },
+): EngineEndpoint | undefined {
+  return container?.NetworkSettings?.Networks?.[name];
 }
 
 /** The request that creates the copy. */

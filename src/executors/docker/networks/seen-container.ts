@@ -1,5 +1,5 @@
-import { NAME_SERVERS_LABEL, type Task } from '../../../api/index.js';
-import { vethOf, MACVLAN_VETH, overlaysOf, planOf, type SeenContainer } from '../../../overlay/index.js';
+import type { Task } from '../../../api/index.js';
+import { vethOf, overlaysOf, type SeenContainer } from '../../../overlay/index.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { containerOptions } from '../containers/container-options.js';
 import { copyName, endpointIn } from './overlay-copy.js';
@@ -11,19 +11,20 @@ export function seenContainer(task: Task, container: ContainerInspect): SeenCont
   const sandbox = NetworkSettings?.SandboxKey ?? '';
   const runs = State.Pid > 0 && sandbox !== '';
   const endpoints = overlaysOf(task).flatMap(({ id: networkId }) => {
-    const found = endpointIn(container, { name: copyName(networkId), networkId });
+    const found = endpointIn(container, { name: copyName(networkId) });
     if (found === undefined) return [];
-    const { EndpointID: id = '', MacAddress: mac = '', Aliases, DNSNames } = found.endpoint;
+    const { EndpointID: id = '', MacAddress: mac = '', Aliases, DNSNames } = found;
     // From API 1.45 on, the hostname is only in DNSNames.
     const ownAliases = [...new Set([...(Aliases ?? []), ...(DNSNames ?? []), Id.slice(0, 12)])].filter(
       (one) => one !== name,
     );
-    const cable = found.copy === copyName(networkId) ? vethOf(id) : MACVLAN_VETH;
-    return [[networkId, { ownAliases, ...(runs && id !== '' ? { endpoint: { id, mac, cable } } : {}) }] as const];
+    return [
+      [networkId, { ownAliases, ...(runs && id !== '' ? { endpoint: { id, mac, cable: vethOf(id) } } : {}) }] as const,
+    ];
   });
   return {
     name,
-    ...nameServersOf(task, container),
+    nameServers: container.HostConfig?.Dns ?? [],
     ...(containerOptions(task).privatePorts.length > 0 ? { localAddresses: localAddressesOf(task, container) } : {}),
     endpoints: Object.fromEntries(endpoints),
     ...(runs ? { container: { sandbox, process: { pid: State.Pid, containerId: Id } } } : {}),
@@ -36,21 +37,4 @@ function localAddressesOf(task: Task, { NetworkSettings }: ContainerInspect): re
     .filter(([name]) => !overlays.includes(name))
     .flatMap(([, { IPAddress = '', GlobalIPv6Address = '' }]) => [IPAddress, GlobalIPv6Address])
     .filter((address) => address !== '');
-}
-
-function nameServersOf(
-  task: Task,
-  { HostConfig, Config }: ContainerInspect,
-): Pick<SeenContainer, 'nameServers' | 'asksGateway'> {
-  const gateways = new Set(
-    overlaysOf(task).flatMap((network) => planOf(network).subnets.map(({ gateway }) => gateway)),
-  );
-  const given = HostConfig?.Dns ?? [];
-  const runtime = task.spec?.runtime;
-  const ofSpec = runtime?.case === 'container' ? runtime.value.dnsConfig?.nameservers : undefined;
-  const chosen = ofSpec ?? Config.Labels?.[NAME_SERVERS_LABEL]?.split(',') ?? given;
-  return {
-    nameServers: chosen.filter((host) => !gateways.has(host)),
-    asksGateway: given.some((host) => gateways.has(host)),
-  };
 }

@@ -1,4 +1,4 @@
-import { ABILITY_LABEL_PREFIX, ATTACHMENT_LABEL_PREFIX, NAME_SERVERS_LABEL } from '../../../api/index.js';
+import { ABILITY_LABEL_PREFIX, ATTACHMENT_LABEL_PREFIX } from '../../../api/index.js';
 import { alerts } from '../../alerts/feature.js';
 import { automation } from '../../automation/feature.js';
 import { backups } from '../../backups/feature.js';
@@ -66,5 +66,4 @@ export const LABELS: ReadonlyMap<string, Label> = new Map<string, Label>([
   [FAILURES_LABEL, { deploy: 'admin' }],
   [ABILITY_LABEL_PREFIX, { deploy: 'admin' }],
   [ATTACHMENT_LABEL_PREFIX, { deploy: 'admin' }],
-  [NAME_SERVERS_LABEL, { deploy: 'admin' }],
 ]);
