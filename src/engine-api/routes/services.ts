@@ -20,7 +20,6 @@ import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/ind
 import { labelWarnings } from '../../features/labels/manager/index.js';
 import { loginLosses, withServerAddress } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
-import { checkLeaderKnowsAuth } from '../../features/proxy/client/auth-leader.js';
 import { askOlderManagerWarnings } from '../../features/labels/model/label-losses.js';
 import { stopWarnings } from '../../specs/stops.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
@@ -118,7 +117,6 @@ async function createService(context: RouteContext, request: HttpRequest): Promi
   const given = serviceSpecFromJson(body, request.version, () => randomName(context.random));
   const resolved = await resolveNetworks(given, context, request);
   const spec = withOwnLogin(withPullOptions(resolved, givenLogin(request, given)), undefined);
-  await checkLeaderKnowsAuth({ control: call.control, call: call.options }, spec);
   const ofChecks = await checkWarnings(context, request, { spec });
   const created = call.control.createService({ spec }, call.options);
   // The warnings are made while the disk writes the service.
@@ -218,7 +216,6 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const pullOptions =
     givenLogin(request, spec) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
-  await checkLeaderKnowsAuth({ control, call: options }, spec);
   const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
   const isRollback = rollback === UpdateServiceRequest_Rollback.PREVIOUS;
   const ofChecks = await checkWarnings(context, request, { serviceId: current.id, spec, rollback: isRollback });

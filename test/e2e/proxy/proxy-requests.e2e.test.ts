@@ -49,7 +49,7 @@ import { ETCD, NGINX, requires, TRAEFIK } from '../../support/runner/requirement
 import { HEAVY } from '../../support/runner/time-limits.js';
 
 const [BALANCER, TRUSTED, CLIENT] = ['127.0.0.5', '127.0.0.7', '127.0.0.9'];
-const SETTINGS = { httpsPort: 443, keepsPaths: true, proxyProtocol: [BALANCER], trustedProxies: [TRUSTED] };
+const SETTINGS = { httpsPort: 443, proxyProtocol: [BALANCER], trustedProxies: [TRUSTED] };
 const CHALLENGE = '/.well-known/acme-challenge/';
 
 /** Of the password "myPassword". Source: Apache's manual, Password Formats. */

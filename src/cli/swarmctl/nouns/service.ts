@@ -31,7 +31,6 @@ import { checkServiceChange } from '../../../features/deployments/client/service
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
 import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
-import { checkLeaderKnowsAuth } from '../../../features/proxy/client/auth-leader.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
@@ -184,7 +183,6 @@ async function createService(session: Session, given: ServiceFlags & WaitFlags):
   newServiceSpec(flags);
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
   await checkOneServer(session, spec);
-  await checkLeaderKnowsAuth(session, spec);
   await new Consent(session, { yes: true }).require('Create it?', await checkServiceChange(session, { spec }));
   const { service } = await session.control.createService({ spec }, session.call);
   if (flags.ports !== undefined) await warnOfPorts(session, service);
@@ -280,7 +278,6 @@ async function send(
   effects: readonly string[] = [],
 ): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
-  await checkLeaderKnowsAuth(session, spec);
   const verdict = await checkServiceChange(session, { serviceId: service.id, spec });
   const switches = await rollbackWarnings(session, spec, service);
   await consent.require(`Update ${nameOf(service)}?`, {

@@ -11,7 +11,6 @@ import {
 } from '../../../api/index.js';
 import { Code, isSwarmError, type Random } from '../../../base/index.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
-import { checkLeaderKnowsAuth } from '../../proxy/client/auth-leader.js';
 import { basisOf } from '../manager/index.js';
 import type { PlannedDeployment, StackToPlan } from './planned-deployment.js';
 import { readRecord } from './records.js';
@@ -33,8 +32,6 @@ export async function planDeployment(
   wanted: StackToPlan,
   random: Random,
 ): Promise<PlannedDeployment> {
-  const specs = wanted.declared.items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
-  await withRetries(connection, () => checkLeaderKnowsAuth(connection, ...specs));
   try {
     const plan = await askForPlan(connection, wanted);
     const { stack, declared, adoption, variableSources } = wanted;

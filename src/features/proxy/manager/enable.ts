@@ -40,14 +40,12 @@ import {
   storeService,
   type ChangeContext,
 } from '../../../manager/control-api/index.js';
-import { hasAbility, SINCE_0_11, SINCE_0_13 } from '../../../specs/abilities.js';
 import { imageSetting } from '../../../specs/default-image.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type Store, type WriteTransaction } from '../../../store/index.js';
 import { encryptsByDefault } from '../../encryption/model/index.js';
 import { checkPorts, type AskNodes } from '../../inventory/model/port-conflicts.js';
 import { newPortUses } from '../../inventory/model/port-uses.js';
-import { managersWithOlderRoutes } from '../model/basic-auth.js';
 import { HOST_LABEL } from '../model/labels.js';
 import {
   DEFAULT_SETTINGS,
@@ -74,11 +72,8 @@ export function enableProxy(tx: WriteTransaction, request: EnableProxyRequest, c
     throw refusal(`another service has the name ${PROXY_NAME}, which the proxy needs: remove or rename it`);
   }
   const placementWarnings = checkNodes(tx, wanted, old);
-  const nodes = tx.find('node', by.all());
-  const keepsPaths = managersWithOlderRoutes(nodes).length === 0;
-  const settings = { ...(request.isUpgrade && old ? wanted : ensureNetwork(tx, wanted, context)), keepsPaths };
-  const hasOlderNodes = nodes.some((node) => hasAbility(node, SINCE_0_11) && !hasAbility(node, SINCE_0_13));
-  const spec = proxyServiceSpec({ ...settings, image: image ?? settings.image }, hasOlderNodes);
+  const settings = request.isUpgrade && old ? wanted : ensureNetwork(tx, wanted, context);
+  const spec = proxyServiceSpec({ ...settings, image: image ?? settings.image });
   const { id: serviceId } = writeProxy(tx, old, withRollback(spec, old), context);
   putSettings(tx, context.random, { ...settings, serviceId });
   const former = settings.networkId === wanted.networkId ? undefined : tx.get('network', wanted.networkId);

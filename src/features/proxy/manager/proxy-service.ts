@@ -39,12 +39,11 @@ const ACCEPT_GRACE = '2s';
 /** Covers ACCEPT_GRACE, and the 10 s for which Traefik then lets requests finish. */
 const STOP_GRACE_MS = 15_000;
 
-/** The spec of the proxy's global service. `hasOlderNodes`: some nodes would write the plugin of an earlier release. */
-export function proxyServiceSpec(settings: ProxySettings, hasOlderNodes = false): ServiceSpec {
-  // A node writes the Traefik plugin of its own release when it creates a task. Nothing reads this variable: it only
-  // changes the spec, so that the tasks are replaced when the plugin changes, and again after the last older node is
-  // upgraded.
-  const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify([PLUGIN_FILES, hasOlderNodes])).slice(0, 12)}`];
+/** The spec of the proxy's global service. */
+export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
+  // A node writes the Traefik plugin when it creates a task. Nothing reads this variable: it only changes the spec, so
+  // that the tasks are replaced when the plugin changes.
+  const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify(PLUGIN_FILES)).slice(0, 12)}`];
   const update = { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST, monitor: durationFromMs(1_000) };
   const port = (publishedPort: number, targetPort: number) => ({
     publishedPort,
@@ -66,7 +65,7 @@ export function proxyServiceSpec(settings: ProxySettings, hasOlderNodes = false)
   });
 }
 
-function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: ProxySettings) {
+function containerOf({ image, trustedProxies, proxyProtocol }: ProxySettings) {
   const entryPoints = Object.entries(PORTS).flatMap(([name, port]) =>
     [
       `address=:${port}`,
@@ -74,7 +73,8 @@ function containerOf({ image, trustedProxies, proxyProtocol, keepsPaths }: Proxy
       `transport.lifecycle.requestacceptgracetimeout=${ACCEPT_GRACE}`,
       // Semicolons in a query are encoded, because Traefik's only alternative is to turn them into ampersands.
       'http.encodequerysemicolons=true',
-      ...(keepsPaths ? ['http.sanitizepath=false'] : []),
+      // The routes clean the paths.
+      'http.sanitizepath=false',
       `proxyprotocol.trustedips=${[RELAYED_SUBNET, ...proxyProtocol].join(',')}`,
       ...(trustedProxies.length === 0 ? [] : [`forwardedheaders.trustedips=${trustedProxies.join(',')}`]),
     ].map((setting) => `--entrypoints.${name}.${setting}`),

@@ -4,18 +4,14 @@ import { createHash } from 'node:crypto';
 import {
   containerLabelsOf,
   containerOfSpec,
-  nodeName,
   stackOf,
   unlessInternal,
   unlessWrong,
-  type Node,
   type Secret,
   type SecretReference,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { cached, cutAt, decodeText, listOf } from '../../../base/index.js';
-import { SINCE_0_11, SINCE_0_12, hasAbility } from '../../../specs/abilities.js';
-import { managersWithout } from '../../../specs/node-programs.js';
+import { cached, cutAt, decodeText } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { AUTH_LABEL, hasHostLabel } from './labels.js';
 
@@ -43,8 +39,8 @@ export interface BasicAuth {
 }
 
 /**
- * The name of the secret that the auth label refers to, or empty. The label counts on the container too, because an
- * older leader may have stored it there.
+ * The name of the secret that the auth label refers to, or empty. The label counts on the container too, because a
+ * stock leader may have stored it there.
  */
 export function authSecretName(spec: ServiceSpec | undefined): string {
   if (!hasHostLabel(spec)) return '';
@@ -62,23 +58,6 @@ export function basicAuthOf(tx: ReadTransaction, spec: ServiceSpec | undefined):
   if (secret === undefined)
     return locked('the service has no secret of that name: list it under its secrets, or add it with --secret');
   return cachedUsersIn(secret);
-}
-
-/**
- * The names of the managers that run release 0.11. As leaders, they would send routes without basic auth. Managers of
- * still older releases are harmless, because they send no routes at all.
- */
-export function managersWithOlderRoutes(nodes: readonly Node[]): readonly string[] {
-  return managersWithout(nodes, SINCE_0_12)
-    .filter((node) => hasAbility(node, SINCE_0_11))
-    .map(nodeName);
-}
-
-/** Why no service may get basic auth with these managers. Undefined if nothing prevents it. */
-export function authObstacle(nodes: readonly Node[]): string | undefined {
-  const older = managersWithOlderRoutes(nodes);
-  if (older.length === 0) return undefined;
-  return `a manager with an older swarmd would serve the site without a password: upgrade or demote ${listOf(older)}`;
 }
 
 /**

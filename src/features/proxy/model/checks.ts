@@ -9,7 +9,7 @@ import {
 import { argv, commandLine } from '../../../base/index.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { authObstacle, authSecretName, basicAuthOf } from './basic-auth.js';
+import { basicAuthOf } from './basic-auth.js';
 import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
@@ -80,8 +80,7 @@ function authProblem(
   if (auth === undefined) return undefined;
   // `basicAuthOf` caches its result for each stored secret, so it returns the same object if both specs use the same
   // secret. A missing secret gives a new object each time, and is always refused.
-  if (auth.problem !== '' && auth !== basicAuthOf(tx, old)) return auth.problem;
-  return authSecretName(old) === '' ? authObstacle(tx.find('node', by.all())) : undefined;
+  return auth.problem !== '' && auth !== basicAuthOf(tx, old) ? auth.problem : undefined;
 }
 
 function routesOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): GrantedRoutes {
