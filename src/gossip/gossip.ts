@@ -187,7 +187,7 @@ export class Gossip implements Component, GossipReceiver {
 
   /**
    * Sends this node's entries of a network to the participants that are not silent, and waits until they act on them.
-   * Resolves to false if one cannot confirm that (a stock engine, 0.5.0), if this node is not in the network, or if the
+   * Resolves to false if one cannot confirm that (a stock engine), if this node is not in the network, or if the
    * gossip ends. Rejects when the signal aborts.
    */
   confirm(networkId: string, signal: AbortSignal): Promise<boolean> {

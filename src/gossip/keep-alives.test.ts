@@ -31,12 +31,9 @@ function setUp() {
 }
 
 describe('keep-alives', () => {
-  it.each([
-    ['a stock engine', ''],
-    ['an earlier release', 'skts1'],
-  ])('go to nobody if one neighbour is %s', (_kind, meta) => {
+  it('go to nobody if one neighbour is a stock engine', () => {
     const { events, keepAlives } = setUp();
-    expect(keepAlives.cover([memberOf('a'), memberOf('b', meta)])).toBe(false);
+    expect(keepAlives.cover([memberOf('a'), memberOf('b', '')])).toBe(false);
     expect(events).toEqual([]);
   });
 

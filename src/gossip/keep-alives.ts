@@ -1,7 +1,7 @@
 import { canceled, LinkedController, SECOND_MS, sleep, type Clock } from '../base/index.js';
 import type { Background } from './background.js';
 import type { Exchanges } from './exchanges.js';
-import { takesKeepAlives, type GossipMember } from './members.js';
+import { hasAdditions, type GossipMember } from './members.js';
 import type { KeepAliveEnd } from './transport.js';
 
 /** Pause after keep-alives that could not be started. */
@@ -28,7 +28,7 @@ export class KeepAlives {
 
   /** Starts keep-alives to these members if all take them, and stops the others. Returns whether all of them run. */
   cover(members: readonly GossipMember[]): boolean {
-    const wanted = members.every(takesKeepAlives) ? members : [];
+    const wanted = members.every(hasAdditions) ? members : [];
     for (const [name, { stop }] of this.#byName) {
       if (!wanted.some((member) => member.name === name)) stop.abort(canceled('the keep-alive'));
     }

@@ -14,10 +14,11 @@ const CONFIRMATIONS = SUSPICION_PERIODS - 2;
 /** How long a dead or departed member stays listed, in milliseconds. Source: memberlist. */
 const GONE_KEPT_MS = 30_000;
 
-/** Start of the node meta of members that know our additions to the protocol. Stock engines pass it on unread. */
-const ADDITIONS_META = new TextEncoder().encode('skts1');
-/** The last letter says that the member holds connections open for keep-alives. A space and its node's id may follow. */
-const KEEP_ALIVE_META = new TextEncoder().encode('skts1k');
+/**
+ * Start of the node meta of members that know our additions to the protocol. A space and the node's id may follow. Stock
+ * engines pass it on unread.
+ */
+const ADDITIONS_META = new TextEncoder().encode('skts1k');
 
 /** States of members; the index is the number on the wire. */
 const STATES = ['alive', 'suspect', 'dead', 'left'] as const;
@@ -284,16 +285,11 @@ export function hasAdditions({ meta }: MemberFacts): boolean {
   return ADDITIONS_META.every((byte, at) => meta[at] === byte);
 }
 
-export function takesKeepAlives({ meta }: MemberFacts): boolean {
-  return KEEP_ALIVE_META.every((byte, at) => meta[at] === byte);
-}
-
-/** The meta of this release. */
 export function ownMeta(nodeId: string): Uint8Array {
-  return nodeId === '' ? KEEP_ALIVE_META : concatBytes([KEEP_ALIVE_META, new TextEncoder().encode(` ${nodeId}`)]);
+  return nodeId === '' ? ADDITIONS_META : concatBytes([ADDITIONS_META, new TextEncoder().encode(` ${nodeId}`)]);
 }
 
-/** Empty for stock engines and earlier releases. */
+/** Empty for stock engines. */
 export function nodeIdOf(member: MemberFacts): string {
   return hasAdditions(member) ? (new TextDecoder().decode(member.meta).split(' ')[1] ?? '') : '';
 }

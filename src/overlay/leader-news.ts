@@ -4,7 +4,7 @@ import { fromBase64, openKeys, type KnownMember } from '../gossip/index.js';
 import type { LeaderNews, NodeSpec, RemovedNode } from './node-spec.js';
 import { withKeys } from './spec-changes.js';
 
-/** The members that belong to removed nodes, by their names. Stock engines and earlier releases tell no node id. */
+/** The members that belong to removed nodes, by their names. Stock engines tell no node id. */
 export function removedMembers(
   removedNodes: readonly RemovedNode[],
   members: readonly KnownMember[],

@@ -78,7 +78,7 @@ export function localTask(task: Task, state: LocalTask['state'], seen?: SeenCont
     attachments,
     ...portLabelsOf(task),
     ...replicaNameOf(task),
-    // Agents up to 0.11.0 stored their tasks without the creation time.
+    // A task in the agent's database may lack the creation time.
     ...(keepsAddress(task.spec) ? { heirSinceMs: Math.floor(createdMs(task) || statusMs(task)) } : {}),
   };
 }

@@ -17,7 +17,7 @@ const IDLE_MS = 15_000;
 
 /**
  * A probe is a frame of a kind that the gossip does not have: the kind, the length of the id, the id, the number of
- * copies, padding. Releases up to 0.9.0 do not tell that number.
+ * copies, padding.
  */
 const KIND = 0x70;
 const HEAD_BYTES = 5;
@@ -49,7 +49,7 @@ interface PathProbesDeps {
 
 /** This node's part in a check of the paths between nodes. It answers no probe, and notes only those that it expects. */
 export class PathProbes {
-  /** The copies that have arrived, and those that were sent if the probe tells it, by id. */
+  /** The copies that have arrived, and those that were sent, by id. */
   #expected = new Map<string, { arrived: number; sent: number }>();
   /** By network id. */
   readonly #sockets = new Map<string, Promise<TunnelSocket>>();

@@ -1,5 +1,4 @@
 import { parseSwitch, SiteCertificates, SwarmProxy } from '../../api/index.js';
-import { SINCE_0_11, SINCE_0_12, SINCE_0_13 } from '../../specs/abilities.js';
 import { PROXY_LABEL } from '../../specs/labels.js';
 import type { Feature, Label } from '../feature.js';
 import {
@@ -19,8 +18,8 @@ import {
 } from './model/labels.js';
 
 /**
- * Declares the proxy's labels and RPC services. For each label: which role may set it, how it is validated, which
- * release a manager needs for it (`ability`), and what goes wrong under an older leader (`loss`).
+ * Declares the proxy's labels and RPC services. For each label: which role may set it, how it is validated, and what
+ * goes wrong under a stock leader (`loss`).
  */
 export const proxy: Feature = {
   labels: {
@@ -29,7 +28,6 @@ export const proxy: Feature = {
       place: 'service',
       check: (_value, spec) => checkedHosts(spec).length > 0,
       loss: 'the proxy gets no new routes and certificates, and its new tasks do not start',
-      ability: SINCE_0_11,
     },
     [HTTPS_LABEL]: { deploy: 'free', place: 'service', check: (value) => !parseSwitch(HTTPS_LABEL, value) },
     ...companionLabel(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
@@ -40,7 +38,6 @@ export const proxy: Feature = {
       place: 'service',
       check: (value, spec) => parseSticky(value) && checkCompanionLabel(STICKY_LABEL, value, spec),
       loss: "a client's requests may reach different tasks",
-      ability: SINCE_0_13,
     },
     [PROXY_LABEL]: { deploy: 'admin', place: 'container' },
     [CHECK_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseCheck(value) !== true },
@@ -63,5 +60,5 @@ export const proxy: Feature = {
 /** Declares a label that has an effect only on a service that also has the host label. */
 function companionLabel(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
   const check: Label['check'] = (value, spec) => checkCompanionLabel(label, value, spec);
-  return { [label]: { deploy, place: 'service', check, loss, ability: SINCE_0_12 } };
+  return { [label]: { deploy, place: 'service', check, loss } };
 }

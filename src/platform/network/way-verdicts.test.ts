@@ -50,7 +50,7 @@ it('does not take a probe without a trace for an open way', () => {
   expect(verdictOn('in', undefined, ENDS, '').state).toBe('unknown');
 });
 
-it('gives the leader each command of a remedy as a step, and an older leader one sentence', () => {
+it('gives the leader each command of a remedy as a step, or one sentence if there are too many', () => {
   const way = create(WayResultSchema, { way: 'out', ...verdictOn('out', DROPPED, ENDS, listing([])) });
   const stepsFor = (result: typeof way) =>
     wayFindings([{ id: 'n', name: 'w1', obstacle: undefined, answer: { ways: [result], bypassesFirewall: false } }])[0]

@@ -4,14 +4,12 @@ import {
   MTU_OPTION,
   networkDriverScope,
   nodeName,
-  NodeRole,
   type Cluster,
   type Network,
   type NetworkOptionsChange,
   type Node,
 } from '../../../api/index.js';
-import { hasAbility, SINCE_0_10 } from '../../../specs/abilities.js';
-import { isStock } from '../../../specs/node-programs.js';
+import { isStock, stockManagers } from '../../../specs/node-programs.js';
 import { NETWORK_OPTIONS_LABEL } from './labels.js';
 
 export type NetworkOptions = Readonly<Record<string, string>>;
@@ -100,12 +98,5 @@ function isIncompatible(version: string): boolean {
 
 /** The names of the managers that ignore the default options while they lead, sorted. */
 export function managersWithoutNetworkOptions(nodes: readonly Node[]): readonly string[] {
-  return (
-    nodes
-      .filter(({ role, description }) => role === NodeRole.MANAGER && description?.engine !== undefined)
-      // Default options came with the same release as this ability.
-      .filter((node) => !hasAbility(node, SINCE_0_10))
-      .map(nodeName)
-      .sort()
-  );
+  return stockManagers(nodes).map(nodeName).sort();
 }

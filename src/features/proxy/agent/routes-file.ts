@@ -79,9 +79,7 @@ export class RoutesFile {
   /** Whether to stop guarding the addresses that the routes no longer have. */
   #canRelease(wanted: readonly Upstream[]): boolean {
     if (this.#loadedWriteId !== this.#written.writeId) return false;
-    // Routes without any address may come from an older leader, which sends no balancers. Former addresses are then
-    // released without waiting.
-    const isDue = wanted.length === 0 || this.clock.monotonicMs() - this.#written.atMs >= KEEP_FORMER_MS;
+    const isDue = this.clock.monotonicMs() - this.#written.atMs >= KEEP_FORMER_MS;
     return this.isIncomplete || (isDue && this.#guarded.length > wanted.length);
   }
 

@@ -15,7 +15,7 @@ export interface UrlWait {
 
 /**
  * Has the leader check the URLs of the services' stacks, and waits for the results. If the command's time limit ends
- * first, some checks are still pending. An older leader checks nothing, so the list is then empty.
+ * first, some checks are still pending. A stock leader checks nothing, so the list is then empty.
  */
 export async function awaitUrls(
   connection: Connection,

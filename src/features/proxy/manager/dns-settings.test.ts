@@ -52,14 +52,17 @@ it("takes any provider with an image of the user's own", async () => {
   expect((await order(await withShop(), `${SHOP} --dns inhouse --image example.org/lego`)).code).toBe(0);
 });
 
-it('needs a proxy with a CA, and warns of older managers', async () => {
+it('needs a proxy with a CA, and warns of stock managers', async () => {
   const world = new CertificateWorld();
   expect((await order(world)).err).toContain('the swarm has no proxy');
   await world.enable({ acmeDirectory: '' });
   expect((await order(world)).err).toContain('no CA');
   await world.enable();
-  await world.put('node', create(NodeSchema, { id: 'old', role: NodeRole.MANAGER, description: { hostname: 'old' } }));
-  expect(await order(world)).toMatchObject({ code: 0, err: expect.stringContaining('upgrade old') });
+  await world.put(
+    'node',
+    create(NodeSchema, { id: 'old', role: NodeRole.MANAGER, description: { hostname: 'old', engine: {} } }),
+  );
+  expect(await order(world)).toMatchObject({ code: 0, err: expect.stringContaining('run swarmd on old') });
 });
 
 it.each([WILDCARD, SHOP])('neither orders nor checks a name that waits for %s', async (name) => {

@@ -8,7 +8,6 @@ import {
   DnsChallengeSchema,
   HostRecordSchema,
   nodeName,
-  NodeRole,
   parseImageReference,
   type DnsChallenge,
   type OrderCertificateRequest,
@@ -23,7 +22,7 @@ import {
   type Clock,
   type Random,
 } from '../../../base/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { stockManagers } from '../../../specs/node-programs.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DNS_RECORDS } from '../model/certificates.js';
 import { enabledProxy, hostName } from '../model/index.js';
@@ -61,14 +60,10 @@ export function orderByDns(
   }
   const isSame = old.dns !== undefined && equals(DnsChallengeSchema, old.dns, dns);
   DNS_RECORDS.put(tx, random, { ...withoutBackOff(old, clock.nowMs()), dns, order: isSame ? old.order : undefined });
-  const older = tx
-    .find('node', by.all())
-    .filter((node) => node.role === NodeRole.MANAGER && !hasAbility(node, SINCE_0_13));
+  const stock = stockManagers(tx.find('node', by.all())).map(nodeName);
   const warnings: string[] = [];
-  if (older.length > 0)
-    warnings.push(
-      `an older or stock leader neither serves nor renews this certificate: upgrade ${listOf(older.map(nodeName))}`,
-    );
+  if (stock.length > 0)
+    warnings.push(`a stock leader neither serves nor renews this certificate: run swarmd on ${listOf(stock)}`);
   if (!isSame && (old.ordered?.renewAtMs ?? 0) > clock.nowMs()) {
     warnings.push(
       `the new settings are first used at the next renewal; to try them now: ${commandLine(argv`swarmctl certificate renew ${name}`)}`,

@@ -9,7 +9,7 @@ import {
   parseConstraints,
   type ProxySettings,
 } from '../../../api/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, type Store } from '../../../store/index.js';
 import { digestOf, isImageOf, plainName, referenceIn } from '../../images/model/image-names.js';
 import type { InventoryServer } from '../../inventory/manager/index.js';
@@ -46,9 +46,7 @@ export async function resolveImage(
   const constraints = parseConstraints(wanted.constraints);
   const nodeIds = store
     .view((tx) => tx.find('node', by.all()))
-    .filter(
-      (node) => hasAbility(node, SINCE_0_13) && !isDown(node) && !isDrained(node) && nodeMatches(constraints, node),
-    )
+    .filter((node) => runsSwarmd(node) && !isDown(node) && !isDrained(node) && nodeMatches(constraints, node))
     .map(({ id }) => id);
   const query = create(InventoryQuerySchema, { nodeIds, image, registryAuth: (await loginFor(image, signal)) ?? '' });
   const answers = nodeIds.length === 0 ? [] : await inventory.list(query, signal);

@@ -129,8 +129,8 @@ function outdated(sinceMs: number): Finding {
     code: 'proxy-outdated',
     subject: PROXY_NAME,
     what: 'the proxy counts no requests and checks no URLs',
-    why: 'it was enabled by an older release, or its arguments were changed',
-    ...remedy('when all nodes are upgraded, replace its tasks one by one:', argv`swarmctl proxy enable`),
+    why: 'its service lacks the arguments for that',
+    ...remedy('replace its tasks one by one:', argv`swarmctl proxy enable`),
     sinceMs,
   };
 }

@@ -29,9 +29,9 @@ export interface Table {
   readonly hosts: readonly RoutedHost[];
   /** A hash that changes with the routes and the certificates, and is the same on every manager. */
   readonly version: string;
-  /** Traefik's routes file. It has only the services' virtual addresses, because older agents write it unchanged. */
+  /** Traefik's routes file. It has only the services' virtual addresses, which serve while an agent cannot guard others. */
   readonly text: string;
-  /** The tasks' own addresses, which agents of current releases add to the file. */
+  /** The tasks' own addresses, which agents add to the file. */
   readonly balancers: Balancer[];
 }
 

@@ -23,7 +23,7 @@ const KEPT_MS = 120_000;
 
 const UNAVAILABLE = 503;
 
-const OUTDATED = 'the proxy was enabled by an older release: an admin can run swarmctl proxy enable';
+const OUTDATED = 'the proxy lacks the arguments for checks: an admin can run swarmctl proxy enable';
 const UNABLE = 'no task of the proxy could send the requests: see swarmctl proxy status';
 
 /**

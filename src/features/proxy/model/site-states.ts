@@ -34,7 +34,7 @@ export function routeId(host: Host): string {
 }
 
 /**
- * Whether the proxy counts requests and checks URLs. A proxy that an older release has enabled lacks the flags for it.
+ * Whether the proxy counts requests and checks URLs. Its stored service may lack the flags for it.
  */
 export function isMonitored(tx: ReadTransaction): boolean {
   const args = containerOfSpec(tx.get('service', enabledProxy(tx)?.serviceId ?? '')?.spec?.task)?.args ?? [];

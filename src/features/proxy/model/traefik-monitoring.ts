@@ -36,7 +36,7 @@ export function checkRouter(backend: string, service: string): [string, object] 
 
 /**
  * The request path that makes our Traefik plugin check these targets. The plugin answers with a line `INDEX STATUS` for
- * each target. The plugin of an older release prints no such lines.
+ * each target.
  */
 export function checkPath(targets: readonly UrlOrder_Target[]): string {
   return `/check?${targets.map(({ url, backend }) => new URLSearchParams({ url, backend }).toString()).join('&')}`;
