@@ -16,9 +16,12 @@ import { DATA_KIND, localVolumeSources, mountsLocalVolumes, SPREAD_KIND } from '
 import { GroupPlaces } from '../../features/groups/model/group-places.js';
 import type { Group } from '../../features/groups/model/group.js';
 import { MemberPlaces } from '../../features/groups/model/member-places.js';
+import { hasHostLabel } from '../../features/proxy/model/labels.js';
+import { isolationNeed, isRoutedTask } from '../../features/proxy/model/stock-nodes.js';
 import { DEPLOYMENT_KIND, deploymentIn } from '../../features/stacks/model/deployment.js';
 import { groupKeyOf } from '../../specs/groups.js';
 import { memberOf } from '../../specs/members.js';
+import { needsOf } from '../../specs/needs.js';
 import type { ObjectEvent, WriteTransaction } from '../../store/index.js';
 import type { NodeInfo } from './node-info.js';
 import { requirementsOf, type Mate, type Requirements } from './requirements.js';
@@ -27,7 +30,7 @@ import { requirementsOf, type Mate, type Requirements } from './requirements.js'
 export const RECORD_KINDS = [DATA_KIND, SPREAD_KIND, DEPLOYMENT_KIND];
 
 type Change = ObjectEvent & { readonly table: 'service' | 'resource' };
-type Affinity = Pick<Requirements, 'data' | 'group' | 'mates' | 'fellows'>;
+type Affinity = Pick<Requirements, 'data' | 'group' | 'mates' | 'fellows'> & Partial<Pick<Requirements, 'needs'>>;
 
 const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: see swarmctl cluster doctor' } };
 
@@ -45,7 +48,7 @@ export class Affinities {
   hasFailed = false;
 
   constructor(
-    cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
+    private readonly cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
     tasks: ReadonlyMap<string, Task>,
     private readonly supervisor?: Supervisor,
   ) {
@@ -87,10 +90,10 @@ export class Affinities {
   of(task: Task): Affinity | undefined {
     try {
       const fellows = this.members.fellowsOf(serviceNameOf(task), task.slot);
-      if (!this.#mayBeTied(task)) return fellows && { fellows };
+      if (!this.#mayBeTied(task)) return this.#withIsolation(task, fellows && { fellows });
       if (this.#unread.size > 0) return UNKNOWN;
       const data = this.data.of(task);
-      return data === undefined ? { fellows, ...this.#ofGroup(task) } : { data };
+      return data === undefined ? this.#withIsolation(task, { fellows, ...this.#ofGroup(task) }) : { data };
     } catch (error) {
       this.fail(error);
       return UNKNOWN;
@@ -120,6 +123,14 @@ export class Affinities {
   #mayBeTied(task: Task): boolean {
     if (this.#unread.has(task.serviceId) || localVolumeSources(task.spec).length > 0) return true;
     return !this.groups.isEmpty && this.groups.groupOf(task) !== undefined;
+  }
+
+  /** A task that chooses the node for a routed service may have to avoid stock nodes. */
+  #withIsolation(task: Task, affinity: Affinity | undefined): Affinity | undefined {
+    const mates = affinity?.mates && this.groups.groupOf(task)?.services;
+    const isRouted = isRoutedTask(task) || mates?.some(({ spec }) => hasHostLabel(spec)) === true;
+    const need = isRouted && affinity?.group === undefined ? isolationNeed(task, this.cluster.nodes) : undefined;
+    return need === undefined ? affinity : { ...affinity, needs: [...needsOf(task.spec), need] };
   }
 
   #ofGroup(task: Task): Affinity | undefined {
