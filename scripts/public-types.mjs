@@ -4,8 +4,11 @@ import { Extractor, ExtractorConfig } from '@microsoft/api-extractor';
 
 import { fail, root } from './steps.mjs';
 
-/** The simulation has no report: it exports the messages and much else for our own tests. */
-const ENTRIES = { client: 'dist/types/client/index.d.ts', node: 'dist/types/embed/index.d.ts' };
+const ENTRIES = {
+  client: 'dist/types/client/index.d.ts',
+  node: 'dist/types/embed/index.d.ts',
+  simulation: 'dist/types/simulation.d.ts',
+};
 
 const isWriting = process.argv.includes('--write');
 const failed = Object.entries(ENTRIES).filter(
@@ -29,7 +32,8 @@ function configOf(name, entry) {
     apiReport: {
       enabled: true,
       reportFileName: name,
-      // Exported types reach others that have no exported name. For the node, that is only the client.
+      // Exported types reach others that have no exported name. For the node, that is only the client;
+      // for the simulation, those are internal.
       includeForgottenExports: name === 'client',
       reportFolder: 'testdata/public-types',
       reportTempFolder: '.tmp/public-types',
