@@ -53,7 +53,7 @@ export class CopyMark {
       });
   }
 
-  /** Keeps the leader's finding alive. Stock and older managers do not know the call. */
+  /** Keeps the leader's finding alive. Stock managers do not know the call. */
   async report(hostname: string, signal: AbortSignal): Promise<never> {
     const { clock, connect, log } = this.deps;
     for (;;) {

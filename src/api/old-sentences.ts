@@ -58,15 +58,6 @@ export function causeInOldReason(reason: string): OldCause {
   return { kind: reason.includes('new data of') ? 'data' : 'other', isExempt: false, reason };
 }
 
-/** Agents up to 0.11.0 end a tunnel with the same code for what they cannot do as for what fails. */
-export function isUnsupportedInOldOutcome(error: string): boolean {
-  return [
-    'the node cannot do this: its swarmd is older, or has no engine',
-    'it runs processes, and has no volumes',
-    'its swarmd is too old for this: upgrade it',
-  ].includes(error);
-}
-
 const WARNING = 'warning: ';
 
 const NOTICE_PREFIXES: Readonly<Record<Notice_Kind, string>> = {

@@ -10,7 +10,7 @@ const TEXT_CHARACTERS_MAX = 1_000;
 const ID_CHARACTERS_MAX = 64;
 const STEPS_CHARACTERS_MAX = 2_000;
 
-/** A remedy as messages carry it. Earlier releases read and send only the sentence. */
+/** A remedy as messages carry it. */
 export interface ReportedRemedy {
   readonly remedy: string;
   readonly steps?: { readonly sentence: string; readonly command: string[] }[];

@@ -33,7 +33,7 @@ export const NAMESPACE_LABEL = 'com.docker.stack.namespace';
 /** Holds the image of a service as the stack file named it. The docker command writes it. */
 export const IMAGE_LABEL = 'com.docker.stack.image';
 
-/** A digest of what that image was built from. It lacks our prefix, under which older leaders refuse unknown labels. */
+/** A digest of what that image was built from. It lacks our prefix, under which leaders refuse unknown labels. */
 export const INPUTS_LABEL = `${IMAGE_LABEL}.inputs`;
 
 /** Digests of single inputs of that build, from which a later plan tells which of them have changed. */

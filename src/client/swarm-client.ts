@@ -165,7 +165,7 @@ export class SwarmClient implements Client {
     return this.#run(async ({ operator, call }) => {
       const findings = await readFindings(operator, call, true);
       if (findings !== undefined) return findings.map(findingOf);
-      throw new ClientError('refused', `this manager runs stock Docker, which keeps no findings: upgrade it`);
+      throw new ClientError('refused', `this manager runs stock Docker, which keeps no findings: ask one with swarmd`);
     });
   }
 

@@ -145,7 +145,7 @@ export interface Finding {
  * - `denied`: the user's role does not allow it.
  * - `exists`: the name is taken.
  * - `conflict`: others kept changing the object, or did so while the answer to an update was lost.
- * - `refused`: an option, a spec, a file, a build or the plan is wrong, or the leader is too old.
+ * - `refused`: an option, a spec, a file, a build or the plan is wrong, or the leader runs stock Docker.
  * - `declined`: `confirm` has returned false.
  * - `timeout`: the time is up. The swarm continues with a deployment that it has accepted.
  * - `failed`, `overtaken`: so the deployment has ended.

@@ -95,7 +95,6 @@ export function deploymentOf({ stack, state, revision, wayBack, services }: Depl
   };
 }
 
-/** An older manager words a remedy as one sentence. */
 export function findingOf({ id, severity, code, subject, what, why, sinceMs, action, steps }: ListedFinding): Finding {
   const remedy = steps.length > 0 ? steps : [{ sentence: action }];
   return { id, severity, code, subject, what, why, since: new Date(sinceMs), remedy };

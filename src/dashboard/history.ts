@@ -40,7 +40,7 @@ export async function historyList(context: HistoryContext, kinds: string[] = [])
   if (answer === undefined) {
     const failures = Object.values(subject).join('') === '' ? failedTasks(feed.swarm) : [];
     const rows = failures.filter(({ startMs }) => startMs >= sinceMs && startMs <= (untilMs || Infinity));
-    const notes = ['This manager keeps no history: it is a stock engine or an earlier release.'];
+    const notes = ['This manager keeps no history: it is a stock engine.'];
     return { rows: rows.slice(0, limit), hasMore: rows.length > limit, notes };
   }
   return {

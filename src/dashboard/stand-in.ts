@@ -39,7 +39,7 @@ const NO_LEADER: Diagnosis = {
 
 /** Keeps the findings for a manager that does not: it applies the managers' rules to a copy of the swarm. */
 export class StandIn implements Component {
-  /** `swarmd` for a manager of an earlier release. */
+  /** What the manager has turned out to run. */
   program: 'swarmd' | 'stock' = 'stock';
   readonly #store: MemoryStore;
   readonly #watch: FindingsWatch;

@@ -97,7 +97,7 @@ export class HourReader {
     } catch (error) {
       if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
       const nodeIds = [...feed.swarm.tasksOfService(service).values()].map((task) => task.node);
-      const notes = ['The leader keeps no history: it is a stock engine or an earlier release.'];
+      const notes = ['The leader keeps no history: it is a stock engine.'];
       return { endMs: clock.nowMs(), measured: [], silentNodeIds: node === '' ? [...new Set(nodeIds)] : [node], notes };
     }
   }

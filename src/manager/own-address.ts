@@ -112,7 +112,7 @@ export class OwnAddress implements Component {
     const { isLeading, memberId, members } = group.status();
     const recorded = members.find(({ raftId }) => raftId === memberId)?.addr;
     if (isLeading || recorded === undefined) return undefined;
-    // Earlier releases could record an address without a host. The leader replaces it by that of the connection.
+    // A recorded address may lack its host. The leader replaces it by that of the connection.
     const isKnown = recorded === addr() && !isUnspecifiedHost(splitHostPort(recorded).host);
     return isKnown ? undefined : recorded;
   }

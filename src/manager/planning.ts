@@ -6,7 +6,7 @@ import { ExplainServer, type ExplainDeps } from '../features/explain/manager/ind
 import { labelWarnings } from '../features/labels/manager/index.js';
 import { loginLosses } from '../features/logins/model/index.js';
 import { Rebalancer } from '../features/rebalance/manager/index.js';
-import { olderManagerWarnings } from '../features/labels/model/label-losses.js';
+import { stockManagerWarnings } from '../features/labels/model/label-losses.js';
 import { by, type Store } from '../store/index.js';
 import { reviewService, type Automation, type ChangeContext } from './control-api/index.js';
 import { Scheduler } from './scheduler/index.js';
@@ -49,7 +49,7 @@ export function createPlanning(deps: PlanningDeps): Planning {
       ...labelWarnings(spec),
       ...nameServerWarnings(spec),
       ...deps.store.view((tx) => ownerWarnings(tx, { id: '', spec })),
-      ...deps.store.view((tx) => olderManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
+      ...deps.store.view((tx) => stockManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     check: checkServiceRequest,
     risksOnNodes: deps.risksOnNodes,

@@ -1,7 +1,7 @@
 import { isSwarmError, SwarmError, type Code } from '../base/index.js';
 
 /**
- * The values of `details.kind` that cross the network, with the texts by which stock and older peers say the same. Other
+ * The values of `details.kind` that cross the network, with the texts by which stock peers say the same. Other
  * kinds stay in their process: a manager must not take another's removal, or its lost leadership, for its own.
  */
 const KINDS = {

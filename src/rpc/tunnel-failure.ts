@@ -1,4 +1,4 @@
-import { isUnsupportedInOldOutcome, type TunnelOutcome } from '../api/index.js';
+import { type TunnelOutcome } from '../api/index.js';
 import { Code, isSwarmError, SwarmError, toSwarmError } from '../base/index.js';
 
 /**
@@ -17,7 +17,6 @@ export function nodeFailure(kind: NodeFailure, message: string): SwarmError {
   return new SwarmError(Code.FAILED_PRECONDITION, message, { details: { kind } });
 }
 
-/** An older manager does not pass the kind on to its clients. */
 export function isNodeFailure(error: unknown, kind: NodeFailure): boolean {
   return isSwarmError(error) && error.details['kind'] === kind;
 }
@@ -28,6 +27,6 @@ export function outcomeOfError(error: unknown): Pick<TunnelOutcome, 'code' | 'er
 }
 
 export function errorOfOutcome({ code, error, originalCode }: TunnelOutcome): SwarmError {
-  const kind = originalCode === 0 && isUnsupportedInOldOutcome(error) ? 'unsupported' : KINDS.get(originalCode);
+  const kind = KINDS.get(originalCode);
   return kind === undefined ? new SwarmError(code as Code, error) : nodeFailure(kind, error);
 }

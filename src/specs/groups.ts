@@ -25,7 +25,7 @@ export function parseNetworkMode(value: string): NetworkMode {
   throw wrongLabel(NETWORK_MODE_LABEL, value, 'must be none, service:NAME or service:NAME:healthy', 'service:shop_vpn');
 }
 
-/** A wrong value, which an older leader may have stored, gives no network rather than the wrong one. */
+/** A wrong value, which a stock leader may have stored, gives no network rather than the wrong one. */
 export function networkModeOf(spec: TaskSpec | undefined): NetworkMode | undefined {
   const value = containerLabelsOf(spec)[NETWORK_MODE_LABEL];
   return value === undefined ? undefined : (unlessWrong(() => parseNetworkMode(value)) ?? { kind: 'none' });

@@ -37,7 +37,7 @@ const STATES = {
   failed: WaitNote_State.FAILED,
 } as const;
 
-/** The endings must not change while a manager of 0.9.0 can be in the swarm, because it matches them. */
+/** The endings must not change because they are all that a stock manager keeps of a wait. */
 export const OBSTACLES = {
   busy: { stored: WaitNote_Obstacle.BUSY, state: 'waiting', ending: '' },
   deployment: { stored: WaitNote_Obstacle.DEPLOYMENT, state: 'waiting', ending: '' },

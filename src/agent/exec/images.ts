@@ -3,7 +3,7 @@ export interface OfferedImage {
   readonly name: string;
   /** The id on the sender's engine. */
   readonly imageId: string;
-  /** Identifies the image in every image store. Empty if the client or the leader is of release 0.7.0 or earlier. */
+  /** Identifies the image in every image store. */
   readonly fingerprint: string;
   /** Digests of the uncompressed layers, lowest first. */
   readonly layers: readonly string[];

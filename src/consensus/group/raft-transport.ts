@@ -59,7 +59,7 @@ export interface RaftReceiver {
   /** Addresses of members, for `ResolveAddress`; undefined for an unknown one. */
   addressOf(id: RaftId): string | undefined;
   isRemoved(id: RaftId): boolean;
-  /** Answers the report of any manager. Undefined if that is an older release, and no member. */
+  /** Answers the report of any manager. Undefined if that sends none, and is no member. */
   logReport?(asker: RaftId, theirs: LogReport | undefined): LogReport | undefined;
   /**
    * Passes a message to the core. Resolves when the core has processed it, not when it is durable.

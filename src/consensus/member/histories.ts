@@ -5,7 +5,7 @@ import type { LogReports } from '../group/index.js';
 import { generationOf } from './generation.js';
 import { messageContradicts, reportContradicts, reportOf, rulesOut, type History } from './history.js';
 import { IGNORED_ELECTIONS_MAX } from './loss-detector.js';
-import { OlderRivals } from './older-rivals.js';
+import { StockRivals } from './stock-rivals.js';
 import { Rivals, type Side } from './rivals.js';
 
 export interface HistoriesDeps {
@@ -31,7 +31,7 @@ export class Histories implements LogReports {
   readonly #deps: HistoriesDeps;
   readonly #recentTicks: number;
   readonly #rivals: Rivals;
-  readonly #olderRivals: OlderRivals;
+  readonly #stockRivals: StockRivals;
   /** The managers with another history, each with the tick at which it was last heard. */
   readonly #diverged = new Map<RaftId, number>();
   /** The last answers of the other members, also of those that are down. */
@@ -44,7 +44,7 @@ export class Histories implements LogReports {
     this.#deps = deps;
     this.#recentTicks = IGNORED_ELECTIONS_MAX * electionTicks;
     this.#rivals = new Rivals(electionTicks, { ...deps, own: () => this.#side() });
-    this.#olderRivals = new OlderRivals(electionTicks, deps);
+    this.#stockRivals = new StockRivals(electionTicks, deps);
   }
 
   hasDiverged(id: RaftId): boolean {
@@ -68,7 +68,7 @@ export class Histories implements LogReports {
     const contradictsAsker = theirs !== undefined && this.#contradicts(id, theirs);
     if (contradictsAsker) this.#diverge(id);
     this.#heard(id, theirs);
-    // An older manager would hold this history against the candidates of its own.
+    // A stock manager would hold this history against the candidates of its own.
     if (theirs?.term === undefined && !this.#deps.isMember(id)) return undefined;
     const report = { ...this.report(), contradictsAsker };
     const isHarmful = theirs === undefined && this.hasDiverged(id);
@@ -94,25 +94,25 @@ export class Histories implements LogReports {
   tick(): void {
     this.#ticks++;
     const { leaderId } = this.#deps.own();
-    this.#olderRivals.tick(leaderId !== NONE && !this.hasDiverged(leaderId));
+    this.#stockRivals.tick(leaderId !== NONE && !this.hasDiverged(leaderId));
     this.#rivals.tick();
   }
 
-  /** 'ask' means to answer this one heartbeat; see {@link OlderRivals.judge}. */
+  /** 'ask' means to answer this one heartbeat; see {@link StockRivals.judge}. */
   judge(message: Message): 'take' | 'ignore' | 'ask' {
     const { type, from, term } = message;
-    this.#olderRivals.received(message);
+    this.#stockRivals.received(message);
     const isLeftBehind = this.#isLeftBehind(from, term);
     if (isLeftBehind || this.hasDiverged(from) || messageContradicts(this.#deps.own(), message)) this.#diverge(from);
     if (!this.hasDiverged(from)) return 'take';
     if (type !== MessageType.MsgHeartbeat || isLeftBehind || this.#reportingLeader.has(from)) return 'ignore';
-    const verdict = this.#olderRivals.judge(message);
+    const verdict = this.#stockRivals.judge(message);
     if (verdict !== 'give up') return verdict;
     this.#deps.stop();
     return 'ignore';
   }
 
-  /** Whether a message may be sent. The other side gets only heartbeats, by which an older one learns to give up. */
+  /** Whether a message may be sent. The other side gets only heartbeats, by which a stock one learns to give up. */
   allows({ type, to }: Message): boolean {
     return type === MessageType.MsgHeartbeat || !this.hasDiverged(to);
   }
@@ -124,7 +124,7 @@ export class Histories implements LogReports {
   }
 
   #heard(id: RaftId, report: LogReport | undefined): void {
-    if (report !== undefined) this.#olderRivals.heard(id, report);
+    if (report !== undefined) this.#stockRivals.heard(id, report);
     if (report?.term === undefined) {
       this.#reportingLeader.delete(id);
       return;

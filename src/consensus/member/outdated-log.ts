@@ -26,7 +26,7 @@ export function outdatedCause(error: unknown): OutdatedCause | undefined {
   return isSwarmError(error) && error.details['kind'] === OUTDATED ? causeNamed(error.details['cause']) : undefined;
 }
 
-/** The mark of an earlier release is empty. */
+/** A stored mark may be empty. */
 function causeNamed(name: unknown): OutdatedCause {
   return name === 'diverged' ? name : 'outdated';
 }

@@ -143,7 +143,7 @@ async function checkReachable(addr: string, deps: MembershipDeps, signal: AbortS
   } catch (error) {
     if (signal.aborted) throw error;
     const failure = toSwarmError(error);
-    // Unknown whatever the reason, as from Engine 20.10: our earlier releases would ask again after Unavailable.
+    // Unknown whatever the reason, as from Engine 20.10.
     const where = failure.message.includes(addr) ? '' : ` (${addr})`;
     throw errorOfKind(
       'joiner-unreachable',

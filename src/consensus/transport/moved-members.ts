@@ -25,7 +25,7 @@ interface Search {
 
 /**
  * Finds members that send messages, but do not answer at their known address. They moved while this member was away,
- * and their program does not report its own address: stock, and ours up to 0.1. This member must answer them to catch
+ * and stock Docker does not report its own address. This member must answer them to catch
  * up, so it asks the others where they are.
  */
 export class MovedMembers {

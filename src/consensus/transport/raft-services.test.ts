@@ -330,13 +330,6 @@ describe('the stream between managers of ours', () => {
   });
 });
 
-it('looks for a member of release 0.1, which does not say where it is, at the host that it calls from', async () => {
-  two.receiver.addresses.set(1n, '10.9.9.9:4242');
-  const hello = createClient(RaftStream, dial()).hello({ raftId: 1n }, { signal: NEVER });
-  expect(await settled(hello)).toMatchObject({ raftId: 2n });
-  expect(reached).toEqual([`1 ${one.host}:4242`]);
-});
-
 describe('addresses', () => {
   const resolve = (raftId: bigint) => settled(createClient(Raft, dial()).resolveAddress({ raftId }, { signal: NEVER }));
 

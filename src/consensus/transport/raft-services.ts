@@ -1,5 +1,5 @@
 import { Raft, RaftStream } from '../../api/index.js';
-import { Code, joinHostPort, splitHostPort, SwarmError } from '../../base/index.js';
+import { Code, SwarmError } from '../../base/index.js';
 import { bindService, type BoundService } from '../../rpc/index.js';
 import type { RaftReceiver } from '../group/index.js';
 import { MessageAssembler } from './message-assembly.js';
@@ -48,8 +48,7 @@ export function raftServices(
     hello: async ({ raftId, addr, log: theirs }, context) => {
       const self = receiver();
       if (self?.isRemoved(raftId) === true) throw memberRemoved();
-      const reached = addr === '' ? atCallersHost(self?.addressOf(raftId)) : addr;
-      if (reached !== undefined) intake.reachedAt(raftId, reached, context);
+      if (addr !== '') intake.reachedAt(raftId, addr, context);
       const log = self?.logReport?.(raftId, intake.isFrom(raftId, context.peer) ? theirs : undefined);
       return { raftId: self?.memberId ?? 0n, protocol: PROTOCOL, ...(log && { log }) };
     },
@@ -63,12 +62,4 @@ export function raftServices(
     },
   });
   return [stock, ours];
-}
-
-/**
- * The address of a manager up to release 0.1, which does not say where it is: its known port, at the host that it calls
- * from. It may have moved while there was no leader to record that.
- */
-function atCallersHost(known: string | undefined): string | undefined {
-  return known === undefined ? undefined : joinHostPort('0.0.0.0', splitHostPort(known).port);
 }

@@ -20,7 +20,7 @@ import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/ind
 import { labelWarnings } from '../../features/labels/manager/index.js';
 import { loginLosses, withServerAddress } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
-import { askOlderManagerWarnings } from '../../features/labels/model/label-losses.js';
+import { askStockManagerWarnings } from '../../features/labels/model/label-losses.js';
 import { stopWarnings } from '../../specs/stops.js';
 import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
@@ -168,7 +168,7 @@ function volumeWarnings({ node }: RouteContext, spec: ServiceSpec, current: Serv
 }
 
 function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
-  return askOlderManagerWarnings(
+  return askStockManagerWarnings(
     spec,
     async (wanted) => {
       const { control, options } = managerCall(context, request);

@@ -159,7 +159,7 @@ function dialFailure(name: string, error: unknown, problem: string | undefined):
   const failure = (code: Code, reason: string): SwarmError =>
     new SwarmError(code, `context ${name}: ${reason}`, { cause: error, details: { connection: 'not made' } });
   if (isSwarmError(error, Code.NOT_FOUND)) {
-    const remedy = 'upgrade that manager, or choose one that runs this release of swarmd';
+    const remedy = 'choose a manager that runs swarmd';
     return failure(Code.FAILED_PRECONDITION, `stock Docker answers there: ${remedy}`);
   }
   if (isSwarmError(error, Code.PERMISSION_DENIED)) return failure(error.code, error.message);

@@ -3,7 +3,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2';
 import { Code, SwarmError } from '../../base/index.js';
 import { errorOfKind, wireKind } from '../../rpc/index.js';
 
-/** Stock and older peers ignore it. */
+/** Stock peers ignore it. */
 const KIND_TRAILER = 'swarmkit-error-kind';
 
 const CODE_MAX = 16;

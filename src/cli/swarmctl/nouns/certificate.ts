@@ -106,9 +106,9 @@ async function order(
   }
   const bytes = await session.terminal.readFile(envFile, FILE_BYTES_MAX);
   const dns = { provider, resolvers, image, variables: asUsage(() => decodeText(bytes, `--env-file ${envFile}`)) };
-  const older = explainStockLeader('order certificates through a DNS provider');
+  const explainStock = explainStockLeader('order certificates through a DNS provider');
   await forEach(session, names, async (name) => {
-    await report(session, await session.certificates.orderCertificate({ name, dns }, session.call).catch(older));
+    await report(session, await session.certificates.orderCertificate({ name, dns }, session.call).catch(explainStock));
     await session.report.note('The leader orders and renews it in the background; see swarmctl certificate ls');
   });
 }

@@ -89,7 +89,7 @@ export function addDoctor(noun: Noun): void {
       const { operator, control, call } = session;
       const findings = await readFindings(operator, call);
       if (findings === undefined) {
-        const text = `this manager runs stock Docker, which keeps no findings: upgrade it, or run swarmctl dashboard`;
+        const text = `this manager runs stock Docker, which keeps no findings: ask one with swarmd, or run swarmctl dashboard`;
         throw refusal(text);
       }
       await dismiss(control, findings, id, call);
@@ -184,7 +184,7 @@ function commandOf({ command, flags: { socket, context }, environment }: Session
   return context !== undefined || socket === usual ? command : commandLine(argv`swarmctl -s ${socket}`);
 }
 
-/** Each command has a line of its own. The sentence of an older manager has its commands in it. */
+/** Each command has a line of its own. */
 export function renderFinding(
   session: Pick<Session, 'command' | 'hinted'>,
   { id, severity, what, why, steps, sinceMs, event, consequences = [] }: ShownFinding,

@@ -36,7 +36,7 @@ async function history(session: Session, _args: readonly string[], flags: Flags)
   const request = { sinceMs, untilMs, stack: flags.stack ?? '' };
   const answer = await session.history.readTimeline(request, session.call).catch(unlessUnknown);
   if (answer === undefined)
-    throw refusal(`this manager runs stock Docker, which keeps no history: upgrade it, or ask another manager`);
+    throw refusal(`this manager runs stock Docker, which keeps no history: ask one with swarmd`);
   const { entries, hasMore, warnings } = answer;
   // The reasons matter most, so the last column is not cut to the terminal's width.
   await session.print(

@@ -127,8 +127,6 @@ export async function upgradeProxy(session: Session, flags: WaitFlags): Promise<
   const timeoutMs = timeoutOf(flags);
   const status = await withRetries(session, () => session.proxy.readProxy({}, session.call)).catch(unlessUnknown);
   if (status?.settings === undefined) return;
-  if (status.image === '')
-    return session.report.note('The proxy is not updated, because the leader runs an older swarmd.');
   const { serviceId, warnings } = await session.proxy.enableProxy({ isUpgrade: true }, session.call);
   session.report.warnOfEach(warnings);
   if (flags.detach !== true) await followService(session, serviceId, { aim: 'forward', timeoutMs });

@@ -34,7 +34,7 @@ export interface RepositoryFlags {
   readonly check?: boolean;
 }
 
-const older = explainStockLeader('back up the swarm automatically', 'name a file for the backup');
+const explain = explainStockLeader('back up the swarm automatically', 'name a file for the backup');
 
 /** `swarmctl cluster backup` without a file. */
 export async function useRepository(session: Session, files: BackupFiles, flags: RepositoryFlags): Promise<void> {
@@ -44,7 +44,7 @@ export async function useRepository(session: Session, files: BackupFiles, flags:
     throw new UsageError('--check and --off: each must be used without other flags');
   }
   if (off === true) {
-    await session.swarmBackups.removeRepository({}, session.stream).catch(older);
+    await session.swarmBackups.removeRepository({}, session.stream).catch(explain);
     return session.report.note('The swarm no longer backs itself up. The repository keeps what it has.');
   }
   if (check === true) return checkAll(session);
@@ -71,7 +71,7 @@ async function setRepository(session: Session, files: BackupFiles, flags: Reposi
   }
   const keys = to === undefined ? '' : await readKeys(session, to);
   if (recoveryFile !== undefined) await checkWritable(session, files, recoveryFile);
-  const set = await session.swarmBackups.setRepository({ keys, schedule, image }, session.stream).catch(older);
+  const set = await session.swarmBackups.setRepository({ keys, schedule, image }, session.stream).catch(explain);
   await session.report.note(`The swarm backs itself up after each change, and at "${set.schedule}" (UTC).`);
   if (recoveryFile === undefined) return;
   const text = new TextEncoder().encode(recoveryText(keys, set));
@@ -111,7 +111,7 @@ async function checkWritable(session: Session, files: BackupFiles, name: string)
 }
 
 async function checkAll(session: Session): Promise<void> {
-  const { checks } = await session.swarmBackups.checkRepositories({}, session.stream).catch(older);
+  const { checks } = await session.swarmBackups.checkRepositories({}, session.stream).catch(explain);
   if (checks.length === 0) throw new UsageError('--check: name a backup file; no repository has a backup yet');
   const rows = checks.map(({ repository, share, error }) => ({ repository, share, error }));
   const lines = rows.map(({ repository, share, error }) =>

@@ -8,7 +8,7 @@ import {
   type User,
   type UserChange,
 } from '../../../api/index.js';
-import { humanSize, refusal, shellWord } from '../../../base/index.js';
+import { humanSize, shellWord } from '../../../base/index.js';
 import { GRANT_FLAGS, GRANT_LISTS, granted, USER_ROLES, type GrantList } from '../../../features/users/model/index.js';
 import { forEach } from '../each.js';
 import { listOption, type BackupFiles, type Program } from '../program.js';
@@ -109,15 +109,6 @@ function limitsIn({ previewMemory: memory, previewConstraint: constraint }: Limi
   };
 }
 
-/** An older leader ignores the fields that it does not know. */
-function checkLimitsStored(flags: LimitFlags, { user }: UserChange): void {
-  const { previewMemoryBytes, previewConstraint } = limitsIn(flags);
-  const lacksMemory = Boolean(previewMemoryBytes) && user?.grant?.previewMemoryBytes === undefined;
-  const lacksConstraint = Boolean(previewConstraint?.trim()) && user?.grant?.previewConstraint === undefined;
-  if (!lacksMemory && !lacksConstraint) return;
-  throw refusal('the leader is too old to limit previews: upgrade the managers, and set the limits with user update');
-}
-
 function grantIn(flags: Flags, suffix: Suffix): Partial<Record<GrantList, string[]>> {
   return Object.fromEntries(GRANT_LISTS.map((list) => [list, flags[`${GRANT_FLAGS[list]}${suffix}`] ?? []]));
 }
@@ -125,7 +116,7 @@ function grantIn(flags: Flags, suffix: Suffix): Partial<Record<GrantList, string
 async function certify(
   session: Session,
   files: BackupFiles,
-  { name, out = '', ...limits }: Flags & { readonly name: string },
+  { name, out = '' }: Flags & { readonly name: string },
   call: (csr: string) => Promise<UserChange>,
 ): Promise<void> {
   if (out === '') throw new UsageError('--out: it is empty: name a directory');
@@ -144,7 +135,6 @@ async function certify(
       },
     ],
   });
-  checkLimitsStored(limits, change);
 }
 
 async function update(session: Session, [name = '']: readonly string[], flags: Flags): Promise<void> {
@@ -152,7 +142,6 @@ async function update(session: Session, [name = '']: readonly string[], flags: F
   const request = { name, role: flags.role ?? '', add, remove: grantIn(flags, 'Rm') };
   const change = await session.users.updateUser(request, session.call).catch(explainNoUsers);
   await report(session, name, change);
-  checkLimitsStored(flags, change);
 }
 
 async function report(session: Session, name: string, { user, warnings }: UserChange): Promise<void> {

@@ -38,9 +38,7 @@ export interface StoredTarget extends Target {
 
 const TARGETS = secretKind(NAME_PREFIX, targetIn);
 
-/**
- * Heartbeat targets have a prefix of their own. Older managers would send them messages, which would count as beats.
- */
+/** Heartbeat targets have a prefix of their own, so that no alert is sent to them: it would count as a beat. */
 const HEARTBEATS = secretKind(`${ALERT_KIND}.heartbeat/`, targetIn);
 
 function targetIn(secret: Secret, name: string): StoredTarget {

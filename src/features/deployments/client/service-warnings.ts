@@ -1,6 +1,6 @@
 import { nameServerWarnings, needsIngress, withoutMesh, type Service, type ServiceSpec } from '../../../api/index.js';
 import { labelWarnings } from '../../labels/manager/index.js';
-import { askOlderManagerWarnings } from '../../labels/model/label-losses.js';
+import { askStockManagerWarnings } from '../../labels/model/label-losses.js';
 import type { Connection } from '../../connection.js';
 import { orderWarnings } from '../../start-order/model/index.js';
 
@@ -8,9 +8,9 @@ import { orderWarnings } from '../../start-order/model/index.js';
  * Warns of parts of a stored service's spec that will not work as written: labels, name servers and the start order.
  */
 export async function serviceWarnings({ control, call }: Connection, { spec }: Service): Promise<readonly string[]> {
-  const olderManagerWarnings = await askOlderManagerWarnings(spec, (wanted) => control.listNodes(wanted, call));
+  const stockManagerWarnings = await askStockManagerWarnings(spec, (wanted) => control.listNodes(wanted, call));
   const startOrderWarnings = await orderWarnings(control, spec, call);
-  return [...labelWarnings(spec), ...nameServerWarnings(spec), ...olderManagerWarnings, ...startOrderWarnings];
+  return [...labelWarnings(spec), ...nameServerWarnings(spec), ...stockManagerWarnings, ...startOrderWarnings];
 }
 
 /**

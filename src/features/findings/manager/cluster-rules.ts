@@ -47,7 +47,7 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
   ];
 }
 
-export function olderManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
+export function stockManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   const older = olderManagers(tx.find('node', by.all()));
   if (older.length === 0) return [];
   const all = tx

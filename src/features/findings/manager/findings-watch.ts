@@ -26,7 +26,7 @@ import { routeFindings } from '../../proxy/manager/route-findings.js';
 import { siteFindings } from '../../proxy/manager/site-findings.js';
 import { payloadFindings } from '../../secret-versions/manager/index.js';
 import { takeoverFindings } from '../../adoption/manager/takeover-rules.js';
-import { holdFindings, nodeFindings, olderManagerFindings } from './cluster-rules.js';
+import { holdFindings, nodeFindings, stockManagerFindings } from './cluster-rules.js';
 import { isDismissed } from './dismissals.js';
 import { logFindings } from '../../logs/manager/findings.js';
 import { failedCheck, failureFindings } from './failure-rules.js';
@@ -95,7 +95,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     return findings;
   };
   return [
-    ...[holdFindings, olderManagerFindings, loginFindings, backupFindings, trustFindings].map(viewing),
+    ...[holdFindings, stockManagerFindings, loginFindings, backupFindings, trustFindings].map(viewing),
     ofNodes,
     viewing((tx) => tx.find('node', by.all()).flatMap(failureFindings)),
     viewing(logFindings),

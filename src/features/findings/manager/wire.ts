@@ -45,7 +45,7 @@ export function findingsResponse(findings: readonly Finding[]): ListFindingsResp
   });
 }
 
-/** A manager's list. Undefined if it keeps none: it is a stock manager, or of an earlier release. */
+/** A manager's list. Undefined if it keeps none: it is a stock manager. */
 export async function readFindings(
   operator: RpcClient<typeof Operator>,
   call: CallOptions,

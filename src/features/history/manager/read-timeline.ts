@@ -164,7 +164,7 @@ function commandKey(object: string, atMs: number): string {
   return `${object} ${Math.floor(atMs / CLOCK_SLACK_MS)}`;
 }
 
-/** The action of a command's entry. Release 0.13 had no field for it, so the first two words of the text are used. */
+/** The action of a command's entry. A stored entry may lack the field; its text begins with the action. */
 function actionOf({ action, what }: TimelineEntry): string {
   return action || what.split(' ', 2).join(' ');
 }

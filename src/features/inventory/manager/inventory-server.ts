@@ -65,7 +65,6 @@ export class InventoryServer {
     while (clock.monotonicMs() < untilMs) {
       const listener = agents.listener(node.id, 'takesInventory');
       if (listener === undefined) {
-        if (agents.listener(node.id, 'takesTunnels') !== undefined) return unanswered('it runs an older swarmd');
         if (isStock(node)) return unanswered('it runs stock Docker');
         await sleep(clock, SESSION_POLL_MS, signal);
         continue;

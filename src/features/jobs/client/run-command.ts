@@ -120,7 +120,7 @@ async function runAttached(connection: Connection, { id, serviceId }: Task, deps
 
 /**
  * Reports the end of a command's error output. A command has no log, but its node keeps that much while the job exists.
- * Older nodes do not.
+ * A stock node does not.
  */
 async function reportLastErrors(
   { tunnels, signal }: Connection,

@@ -90,7 +90,7 @@ export function planCron(view: CronView): CronPlan {
   const stop = isHeld ? [] : runsToStop(view, isOpen && nowMs < latest.lateMs ? timeMs : undefined, nowMs);
   const decision: Decision = isOpen ? decisionFor(view, latest, stop) : { kind: 'past' };
   const start = decision.kind === 'start' ? timeMs : undefined;
-  // Older leaders start and remove runs without a record, so times before the last run cannot be called skipped.
+  // A stored job may have runs without a record, so times before the last run cannot be called skipped.
   const fromMs = Math.max(begunMs, record.untilMs);
   const skip = timeMs > fromMs ? skippedUpTo(view, fromMs, timeMs, decision) : [];
   const noted = skip.length === 0 ? record : skip.reduce(withSkipped, { ...record, untilMs: fromMs });

@@ -35,7 +35,7 @@ export function lossesUnder(
 }
 
 /** The warning for a deployment, if it needs one. */
-export function olderManagerWarnings(
+export function stockManagerWarnings(
   spec: ServiceSpec | undefined,
   nodes: readonly Node[],
   more: readonly string[] = [],
@@ -46,7 +46,7 @@ export function olderManagerWarnings(
 }
 
 /** The same for a client, which asks for the managers only if the service has something to lose. */
-export async function askOlderManagerWarnings(
+export async function askStockManagerWarnings(
   spec: ServiceSpec | undefined,
   listNodes: (request: { filters: { roles: NodeRole[] } }) => Promise<{ readonly nodes: readonly Node[] }>,
   more: readonly string[] = [],
@@ -54,7 +54,7 @@ export async function askOlderManagerWarnings(
   if (lossesOf(spec, more).length === 0) return [];
   // The service is stored anyway: a failed look-up must not look like a refusal.
   const { nodes } = await listNodes({ filters: { roles: [NodeRole.MANAGER] } }).catch(() => ({ nodes: [] }));
-  return olderManagerWarnings(spec, nodes, more);
+  return stockManagerWarnings(spec, nodes, more);
 }
 
 function lossesOf(spec: ServiceSpec | undefined, more: readonly string[]): readonly Loss[] {

@@ -1,4 +1,4 @@
-import type { Examination, ExamineResponse } from '../../../api/index.js';
+import type { ExamineResponse } from '../../../api/index.js';
 import { argv, remedy, type Remedy } from '../../../base/index.js';
 import type { Diagnosis, ManagerReport } from './diagnosis.js';
 
@@ -6,20 +6,9 @@ import type { Diagnosis, ManagerReport } from './diagnosis.js';
 export function diagnoseReplication(report: ManagerReport, { self, members }: ExamineResponse): Diagnosis | undefined {
   const all = [self, ...members.map(({ examination }) => examination)].filter((one) => one !== undefined);
   const [leader] = all.filter(({ role }) => role === 'leader').sort((a, b) => Number(b.term - a.term));
-  const own = all.find(({ raftId }) => raftId === report.raftId);
   const fault = (leader ?? self)?.seen.find(({ raftId }) => raftId === report.raftId)?.replicationFault;
-  if (fault === 'diverged' || (own && leader && isAhead(own, leader))) return diverged(report, leader !== undefined);
+  if (fault === 'diverged') return diverged(report, leader !== undefined);
   return fault === 'stuck' ? stuck(report) : undefined;
-}
-
-/**
- * Whether a follower's log is ahead of the leader's, for older leaders that report no fault. A healthy follower can
- * seem ahead if it was asked a moment later, but it would have acknowledged entries.
- */
-function isAhead(follower: Examination, leader: Examination): boolean {
-  const seen = leader.seen.find(({ raftId }) => raftId === follower.raftId);
-  const isSettled = follower.term === leader.term && leader.committedIndex === leader.lastIndex;
-  return isSettled && seen?.matchIndex === 0n && follower.committedIndex > leader.lastIndex;
 }
 
 function diverged({ name, nodeId }: ManagerReport, hasLeader: boolean): Diagnosis {

@@ -79,12 +79,6 @@ const three = (changes: Said = {}, asked: Asked = {}): ExamineResponse =>
   response(said(1, 3), [ours(2, 3, changes, asked), ours(3, 3)]);
 
 /** The second manager has committed more than the leader has, and has acknowledged `matchIndex`. */
-const ahead = (matchIndex: bigint): ExamineResponse =>
-  response(said(1, 3, { lastIndex: 5_000n, seen: [{ raftId: 2n, reachable: true, matchIndex }] }), [
-    ours(2, 3, { committedIndex: 5_050n }),
-    ours(3, 3),
-  ]);
-
 const found = (examined: ExamineResponse): string[] =>
   diagnose(examined, NOW_MS).map(({ severity, code, subject }) =>
     `${severity} ${code} ${subject.split(' ')[0] ?? ''}`.trim(),
@@ -155,8 +149,6 @@ describe('a diagnosis', () => {
     ],
     ['one that sees no leader', three({ leaderId: 0n, role: 'candidate' }), ['warning hears-no-leader n2']],
     ['different leaders', three({ leaderId: 3n, term: 5n }), ['warning different-leaders']],
-    ['one that is ahead of an older leader', ahead(0n), ['warning manager-diverged n2']],
-    ['one that was asked a moment after the leader', ahead(5_000n), []],
     ['one that lags', three({ appliedIndex: 3_999n }), ['warning behind n2']],
     ['one that lags a little', three({ appliedIndex: 4_000n }), []],
     [

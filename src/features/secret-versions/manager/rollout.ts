@@ -183,7 +183,7 @@ function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Serv
   return keepingRollbackTarget(service, changed, () => tx.find('task', by.service(service.id)));
 }
 
-/** The reason for an automatic update. Its first words must not change: a leader of 0.9.0 matches them. */
+/** The reason for an automatic update. Its first words must not change: they are all that a stock manager keeps. */
 function reasonOf(service: Service, spec: ServiceSpec): string {
   const before = new Set(referencedIds(service.spec));
   if (spec.task?.runtime.case !== 'container') return '';

@@ -5,7 +5,7 @@ import { updateWait } from '../../../specs/waits.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { afterNames } from './after.js';
 
-/** Part of the reason that every rollback of a stack gives. It must not change: a leader of 0.9.0 matches it. */
+/** Part of the reason that every rollback of a stack gives. It must not change: it is all that a stock manager keeps. */
 export const STACK_ROLLBACK_REASON = 'back to revision';
 
 /** Whether tasks of the service's current spec may start: it has no dependencies, or has already waited for them. */

@@ -122,7 +122,10 @@ export class AgentTunnels implements RequestTaker {
     try {
       const handler = kind.case && (this.#deps.handlers[kind.case] as TunnelHandler<unknown> | undefined);
       if (handler === undefined) {
-        throw new SwarmError(Code.UNIMPLEMENTED, 'the node cannot do this: its swarmd is older, or has no engine');
+        throw new SwarmError(
+          Code.UNIMPLEMENTED,
+          'the node cannot do this: its swarmd awaits its upgrade, or has no engine',
+        );
       }
       for await (const part of handler(kind.value, input, signal)) if (!(await output.put(part))) return;
     } catch (error) {

@@ -12,7 +12,7 @@ interface Office {
   ignoredAt: number;
 }
 
-export interface OlderRivalsDeps {
+export interface StockRivalsDeps {
   readonly isMember: (id: RaftId) => boolean;
   readonly joinedCount: () => number;
 }
@@ -21,14 +21,14 @@ export interface OlderRivalsDeps {
  * Decides whether to give up for a stock leader of another history. It does not report its leadership, so its
  * heartbeats must show that it keeps a quorum. A member with a leader of its own gives up only if it has missed joins.
  */
-export class OlderRivals {
-  readonly #deps: OlderRivalsDeps;
+export class StockRivals {
+  readonly #deps: StockRivalsDeps;
   readonly #ignoredTicksMax: number;
   readonly #joinedCounts = new Map<RaftId, number>();
   readonly #offices = new Map<RaftId, Office>();
   #ticks = 0;
 
-  constructor(electionTicks: number, deps: OlderRivalsDeps) {
+  constructor(electionTicks: number, deps: StockRivalsDeps) {
     this.#deps = deps;
     this.#ignoredTicksMax = IGNORED_ELECTIONS_MAX * electionTicks;
   }
