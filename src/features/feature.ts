@@ -24,8 +24,8 @@ export interface Label {
   readonly check?: (value: string, spec: ServiceSpec) => unknown;
   /** What happens to the service while a stock manager leads. Absent if nothing does. */
   readonly loss?: string;
-  /** The protocol level from which managers know the label, unless that is the first. */
-  readonly ability?: number;
+  /** Whether a Compose project with the label is deployed under a stock leader, with a warning. Else it is refused. */
+  readonly isLossTolerated?: true;
 }
 
 /** A service whose calls a follower forwards to the leader. */

@@ -14,14 +14,9 @@ export const SINCE_0_15 = 15;
 export const PROTOCOL_LEVEL = 16;
 
 const LEVEL_LABEL = `${ABILITY_LABEL_PREFIX}protocol`;
-/** What earlier releases announce and read instead of a level. Stored placement constraints use these names too. */
-const LEVEL_NAMES = Object.entries({
-  labels: SINCE_0_9,
-  'run-once': SINCE_0_10,
-  compose: SINCE_0_11,
-  folders: SINCE_0_12,
-});
 
+/** What every swarmd announces beside its level. A constraint cannot compare levels, and stored ones name this. */
+export const SWARMD_ABILITY = 'compose';
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces that runs tasks on a Docker Engine. */
@@ -34,10 +29,9 @@ export const PRIVILEGED_ABILITY = 'privileged';
 /** The engine labels that announce the abilities. */
 export function abilityLabels(abilities: readonly Ability[]): Record<string, string> {
   const level = Math.max(0, ...abilities.filter((one) => typeof one === 'number'));
-  const earlier = LEVEL_NAMES.filter(([, since]) => since <= level).map(([name]) => name);
-  const names = [...earlier, ...abilities.filter((one) => typeof one === 'string')];
+  const names = abilities.map((one) => (typeof one === 'number' ? SWARMD_ABILITY : one));
   const labels = Object.fromEntries(names.map((name) => [ABILITY_LABEL_PREFIX + name, 'true']));
-  return level < SINCE_0_13 ? labels : { ...labels, [LEVEL_LABEL]: String(level) };
+  return level === 0 ? labels : { ...labels, [LEVEL_LABEL]: String(level) };
 }
 
 /** The level that the node announces; 0 if none. */
@@ -48,7 +42,7 @@ export function protocolLevelOf(node: Pick<Node, 'description'>): number {
 export function hasAbility(node: Pick<Node, 'description'>, ability: Ability): boolean {
   const labels = node.description?.engine?.labels;
   if (typeof ability === 'string') return labels?.[ABILITY_LABEL_PREFIX + ability] === 'true';
-  return Number(labels?.[LEVEL_LABEL] ?? LEVEL_NAMES.findLast(([name]) => hasAbility(node, name))?.[1]) >= ability;
+  return protocolLevelOf(node) >= ability;
 }
 
 /** The placement constraint for nodes that announce this name. A constraint cannot compare levels. */

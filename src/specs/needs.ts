@@ -4,27 +4,24 @@ import { rightsOf } from '../features/devices/model/index.js';
 import { allowsPrivilegedHooks, POST_START_LABEL } from '../features/hooks/model/index.js';
 import { needsClientIp, privatePortsOf } from '../features/ports/model/index.js';
 import {
-  SINCE_0_11,
-  SINCE_0_13,
-  SINCE_0_15,
   CONTAINERS_ABILITY,
   deviceAbility,
   GPUS_ABILITY,
   hasAbility,
   HOOKS_ABILITY,
-  SINCE_0_9,
   PRIVILEGED_ABILITY,
-  type Ability,
+  SWARMD_ABILITY,
 } from './abilities.js';
 import { networkModeOf } from './groups.js';
 import { FOLDERS_LABEL, isPreviewTask, isProxyTask } from './labels.js';
+import { runsSwarmd } from './node-programs.js';
 
 /** An ability that a task needs of its node. */
-export interface Need<Kind extends Ability = Ability> {
-  readonly ability: Kind;
+export interface Need {
+  readonly ability: string;
   /** Follows the name of a node without it, such as `does not allow GPUs`. */
   readonly lack: string;
-  /** What helps on a node that runs this release and containers. */
+  /** What helps on a node that runs swarmd and containers. */
   readonly remedy: string;
 }
 
@@ -59,15 +56,15 @@ export function lackWords(needs: readonly Need[], node: Pick<Node, 'description'
   const unmet = needs.filter(({ ability }) => !hasAbility(node, ability));
   if (unmet.length === 0) return '';
   const lacks = unmet.map(({ lack }) => lack).join(' and ');
-  if (!hasAbility(node, SINCE_0_9)) return `${lacks}: it runs stock Docker`;
+  if (!runsSwarmd(node)) return `${lacks}: it runs stock Docker`;
   if (!hasAbility(node, CONTAINERS_ABILITY)) return `${lacks}: it runs processes; start swarmd with --executor docker`;
   return unmet.map(({ lack, remedy }) => `${lack}: ${remedy}`).join('; ');
 }
 
 /** The needs that the flags of a node decide about. */
-export function rightsNeeds(spec: TaskSpec | undefined): readonly Need<string>[] {
+export function rightsNeeds(spec: TaskSpec | undefined): readonly Need[] {
   const { devices, gpus, privileged, hasHostPid } = rightsOf(spec);
-  const need = (ability: string, what: string, flag: string): Need<string> => ({
+  const need = (ability: string, what: string, flag: string): Need => ({
     ability,
     lack: `does not allow ${what}`,
     remedy: `start swarmd with ${flag}`,
@@ -83,9 +80,13 @@ export function rightsNeeds(spec: TaskSpec | undefined): readonly Need<string>[]
   ];
 }
 
+function needsSwarmd(lack: string): Need {
+  return { ability: SWARMD_ABILITY, lack, remedy: 'upgrade swarmd' };
+}
+
 function pidNeeds(spec: TaskSpec): readonly Need[] {
   if (!rightsOf(spec).hasHostPid) return NONE;
-  return [{ ability: SINCE_0_15, lack: 'does not support pid: host', remedy: 'upgrade swarmd' }];
+  return [needsSwarmd('does not support pid: host')];
 }
 
 function hookNeeds(spec: TaskSpec): readonly Need[] {
@@ -99,23 +100,23 @@ function hookNeeds(spec: TaskSpec): readonly Need[] {
 function networkModeNeeds(spec: TaskSpec): readonly Need[] {
   if (networkModeOf(spec) === undefined) return NONE;
   return [
-    { ability: SINCE_0_11, lack: 'does not support network modes', remedy: 'upgrade swarmd' },
+    needsSwarmd('does not support network modes'),
     { ability: CONTAINERS_ABILITY, lack: 'runs no containers', remedy: 'start swarmd with --executor docker' },
   ];
 }
 
 function folderNeeds(spec: TaskSpec): readonly Need[] {
   if (containerLabelsOf(spec)[FOLDERS_LABEL] === undefined) return NONE;
-  return [{ ability: SINCE_0_11, lack: "cannot keep a project's folders", remedy: 'upgrade swarmd' }];
+  return [needsSwarmd("cannot keep a project's folders")];
 }
 
 function proxyNeeds(spec: TaskSpec): readonly Need[] {
-  return isProxyTask(spec) ? [{ ability: SINCE_0_11, lack: 'cannot run the proxy', remedy: 'upgrade swarmd' }] : NONE;
+  return isProxyTask(spec) ? [needsSwarmd('cannot run the proxy')] : NONE;
 }
 
 function previewNeeds(spec: TaskSpec): readonly Need[] {
   if (!isPreviewTask(spec)) return NONE;
-  return [{ ability: SINCE_0_13, lack: 'cannot isolate a preview', remedy: 'upgrade swarmd' }];
+  return [needsSwarmd('cannot isolate a preview')];
 }
 
 function portNeeds(spec: TaskSpec): readonly Need[] {

@@ -1,11 +1,12 @@
 import { NodeRole, type Node } from '../api/index.js';
-import { hasAbility, PROTOCOL_LEVEL, SINCE_0_9 } from './abilities.js';
+import { hasAbility, PROTOCOL_LEVEL, protocolLevelOf } from './abilities.js';
+import { isTooOld } from './oldest-release.js';
 
 type Described = Pick<Node, 'description'>;
 
 /** Whether the node runs our program. False until it has described itself. */
 export function runsSwarmd(node: Described): boolean {
-  return hasAbility(node, SINCE_0_9);
+  return protocolLevelOf(node) > 0 || isTooOld(node);
 }
 
 /** Whether the node runs stock Docker. False until it has described itself. */
@@ -15,7 +16,7 @@ export function isStock(node: Described): boolean {
 
 /** Whether the node still runs the previous release. What needs the current one is refused until it is upgraded. */
 export function awaitsUpgrade(node: Described): boolean {
-  return runsSwarmd(node) && !hasAbility(node, PROTOCOL_LEVEL);
+  return runsSwarmd(node) && protocolLevelOf(node) < PROTOCOL_LEVEL;
 }
 
 export function stockManagers(nodes: readonly Node[]): readonly Node[] {

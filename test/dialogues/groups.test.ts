@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { create, isRunnable, NodeDescriptionSchema, taskState, TaskState, type Task } from '../../src/api/index.js';
 import { DisplacedError } from '../../src/agent/exec/index.js';
 import { dataRecords } from '../../src/features/data/model/index.js';
-import { abilityLabels } from '../../src/specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../src/specs/abilities.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -148,7 +148,7 @@ it('gives a sidecar only a node that knows network modes, and replaces it with i
   await run(`service create --name client --image a:1 --restart-condition none ${mode}`, 'advance 5s');
   expect(errors()).toEqual([expect.stringContaining('missing ability on 3 nodes')]);
   const { executor } = dialogue.world.host('w2');
-  const labels = abilityLabels(['labels', 'containers', 'compose']);
+  const labels = abilityLabels([PROTOCOL_LEVEL, 'containers']);
   executor.description = create(NodeDescriptionSchema, { hostname: 'w2', engine: { labels } });
   let displaced = 0;
   executor.intercept = ((given) => (controller) => {

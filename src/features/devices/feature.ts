@@ -1,4 +1,3 @@
-import { SINCE_0_15 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import {
   DEVICES_LABEL,
@@ -28,7 +27,6 @@ export const devices: Feature = {
     [PID_LABEL]: {
       deploy: 'admin',
       place: 'container',
-      ability: SINCE_0_15,
       check: parsePid,
       loss: "tasks may go to nodes that hide the machine's processes from them",
     },

@@ -1,4 +1,3 @@
-import { SINCE_0_11 } from '../../specs/abilities.js';
 import { parseNetworkMode } from '../../specs/groups.js';
 import { GROUP_LABEL, NETWORK_MODE_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
@@ -11,14 +10,14 @@ export const groups: Feature = {
       place: 'service',
       check: checkGroupLabel,
       loss: 'new tasks may start on another node than their group',
-      ability: SINCE_0_11,
+      isLossTolerated: true,
     },
     [NETWORK_MODE_LABEL]: {
       deploy: 'checked',
       place: 'container',
       check: parseNetworkMode,
       loss: 'tasks may go to nodes that give them a network of their own',
-      ability: SINCE_0_11,
+      isLossTolerated: true,
     },
     [EXPOSE_LABEL]: { deploy: 'free', place: 'container', check: parseExposedPorts },
   },

@@ -1,5 +1,4 @@
 import { containerOfSpec } from '../../api/index.js';
-import { SINCE_0_12 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import { hooksOf, POST_START_LABEL } from './model/index.js';
 
@@ -10,7 +9,7 @@ export const hooks: Feature = {
       place: 'container',
       check: (_value, { task }) => hooksOf(containerOfSpec(task)),
       loss: 'tasks without a constraint for hooks may go to nodes that skip them',
-      ability: SINCE_0_12,
+      isLossTolerated: true,
     },
   },
 };

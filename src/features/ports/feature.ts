@@ -1,4 +1,3 @@
-import { SINCE_0_11 } from '../../specs/abilities.js';
 import type { Feature } from '../feature.js';
 import {
   ADDRESS_LABEL,
@@ -33,9 +32,9 @@ export const ports: Feature = {
       place: 'container',
       check: checkAddress,
       loss: 'new tasks get other addresses, behind a load balancer',
-      ability: SINCE_0_11,
+      isLossTolerated: true,
     },
-    [IPV6_LABEL]: { deploy: 'free', place: 'container', check: checkIpv6, ability: SINCE_0_11 },
+    [IPV6_LABEL]: { deploy: 'free', place: 'container', check: checkIpv6 },
     [LISTEN_LABEL]: { deploy: 'free', place: 'container', check: checkListen },
     [RESERVED_LABEL]: { deploy: 'free' },
   },

@@ -28,6 +28,7 @@ export const proxy: Feature = {
       place: 'service',
       check: (_value, spec) => checkedHosts(spec).length > 0,
       loss: 'the proxy gets no new routes and certificates, and its new tasks do not start',
+      isLossTolerated: true,
     },
     [HTTPS_LABEL]: { deploy: 'free', place: 'service', check: (value) => !parseSwitch(HTTPS_LABEL, value) },
     ...companionLabel(REDIRECT_LABEL, 'checked', 'its redirects may answer 404'),
@@ -38,6 +39,7 @@ export const proxy: Feature = {
       place: 'service',
       check: (value, spec) => parseSticky(value) && checkCompanionLabel(STICKY_LABEL, value, spec),
       loss: "a client's requests may reach different tasks",
+      isLossTolerated: true,
     },
     [PROXY_LABEL]: { deploy: 'admin', place: 'container' },
     [CHECK_LABEL]: { deploy: 'free', place: 'service', check: (value) => parseCheck(value) !== true },
@@ -60,5 +62,5 @@ export const proxy: Feature = {
 /** Declares a label that has an effect only on a service that also has the host label. */
 function companionLabel(label: string, deploy: Label['deploy'], loss: string): Record<string, Label> {
   const check: Label['check'] = (value, spec) => checkCompanionLabel(label, value, spec);
-  return { [label]: { deploy, place: 'service', check, loss } };
+  return { [label]: { deploy, place: 'service', check, loss, isLossTolerated: true } };
 }

@@ -1,4 +1,3 @@
-import { SINCE_0_10, SINCE_0_11, SINCE_0_14 } from '../../specs/abilities.js';
 import { checkRestartLabel } from '../../specs/completion.js';
 import { RESTART_LABEL, WAITS_LABEL, MEMBER_OF_LABEL } from '../../specs/labels.js';
 import { checkMemberLabel } from '../../specs/members.js';
@@ -17,22 +16,21 @@ export const startOrder: Feature = {
       deploy: 'free',
       place: 'service',
       check: (value) => parseAfter(value, AFTER_START_LABEL).length > 0,
-      ability: SINCE_0_11,
     },
-    [FIRST_START_LABEL]: { deploy: 'free', place: 'container', check: checkFirstStartLabel, ability: SINCE_0_11 },
+    [FIRST_START_LABEL]: { deploy: 'free', place: 'container', check: checkFirstStartLabel },
     [RESTART_LABEL]: {
       deploy: 'free',
       place: 'service',
       check: checkRestartLabel,
       loss: 'tasks that have completed are restarted',
-      ability: SINCE_0_10,
+      isLossTolerated: true,
     },
     [MEMBER_OF_LABEL]: {
       deploy: 'free',
       place: 'service',
       check: checkMemberLabel,
       loss: 'members may share a node, and are updated all at once',
-      ability: SINCE_0_14,
+      isLossTolerated: true,
     },
     [WAITS_LABEL]: { deploy: 'admin' },
   },

@@ -18,7 +18,7 @@ import {
 } from '../../api/index.js';
 import { SECOND_MS } from '../../base/index.js';
 import { nodeKeyOf, sealKeys } from '../../gossip/index.js';
-import { hasAbility, SINCE_0_15 } from '../../specs/abilities.js';
+import { runsSwarmd } from '../../specs/node-programs.js';
 import { isHalted } from '../../specs/stops.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 
@@ -58,9 +58,9 @@ export function commonNews(tx: ReadTransaction, facts: NewsFacts): NetworkNews {
   });
 }
 
-/** The news for one node. Stock engines and earlier releases get none. */
+/** The news for one node. Stock engines get none. */
 export function newsFor(node: Node, news: NetworkNews, managersSecret: string): NetworkNews | undefined {
-  if (!hasAbility(node, SINCE_0_15)) return undefined;
+  if (!runsSwarmd(node)) return undefined;
   return managersSecret === '' ? news : { ...news, nodeKey: nodeKeyOf(managersSecret, node.id) };
 }
 
@@ -99,7 +99,7 @@ function sealedKeys(nodes: readonly Node[], { cluster, hasSession }: NewsFacts):
   const secret = managersSecretOf(cluster);
   if (cluster === undefined || secret === '') return [];
   const lostIds = new Set(cluster.lostNodes.map(({ nodeId }) => nodeId));
-  const absent = nodes.filter((node) => !hasSession(node.id) && !lostIds.has(node.id) && hasAbility(node, SINCE_0_15));
+  const absent = nodes.filter((node) => !hasSession(node.id) && !lostIds.has(node.id) && runsSwarmd(node));
   return absent.map(({ id }) =>
     create(KeysForNodeSchema, { nodeId: id, sealed: sealKeys(nodeKeyOf(secret, id), cluster.networkBootstrapKeys) }),
   );

@@ -185,7 +185,7 @@ it('tries a service again that has given up, and fails if it does', async () => 
   expect([(await run('stack start shop once')).code, tasks('once').length]).toEqual([1, 2]);
 });
 
-it('refuses a stop that an older manager would undo', async () => {
+it('refuses a stop that a stock manager would undo', async () => {
   const { cluster, run } = await begin();
   const older = create(NodeSchema, {
     id: 'old',

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 
 import { create, namedResource, NodeDescriptionSchema } from '../../../src/api/index.js';
 import type { SimMachine } from '../../../src/sim/machine.js';
-import { abilityLabels } from '../../../src/specs/abilities.js';
+import { abilityLabels, type Ability } from '../../../src/specs/abilities.js';
+import { OLDEST_LEVEL } from '../../../src/specs/oldest-release.js';
 import { swarm } from '../harness/operated-swarm.js';
 
 const LABEL = '--container-label com.swarmkit.';
@@ -76,13 +77,13 @@ it('names wrong labels, and warns while a manager lacks this release', async () 
   );
 });
 
-it('lists cron jobs and rollbacks for a stock manager, and newer labels also for one of 0.9.0', async () => {
+it('lists cron jobs and rollbacks for a stock manager, and for none of the previous release', async () => {
   const { cluster, run, findings } = await swarm();
   const add = 'service create -d --image sound --label com.docker.stack.namespace=shop --label com.swarmkit.';
   await run(`${add}cron=@yearly --name nightly --replicas 0 --restart-condition none`);
   await run(`${add}stack.on-failure=rollback --name web`);
   await run(`${add}restart=unless-completed --name once`);
-  const whyWith = async (abilities: readonly string[]): Promise<string | undefined> => {
+  const whyWith = async (abilities: readonly Ability[]): Promise<string | undefined> => {
     await cluster.wait(
       cluster.store.update((tx) => {
         const node = tx.get('node', cluster.manager.nodeId);
@@ -92,13 +93,10 @@ it('lists cron jobs and rollbacks for a stock manager, and newer labels also for
     await cluster.step(6_000);
     return (await findings()).find(({ code }) => code === 'older-managers')?.why;
   };
-  expect(await whyWith(['labels', 'run-once'])).toBeUndefined();
-  expect(await whyWith(['labels'])).toBe(
-    'while such a manager leads: for once, tasks that have completed are restarted (com.swarmkit.restart)',
-  );
+  expect(await whyWith([OLDEST_LEVEL])).toBeUndefined();
   expect(await whyWith([])).toMatch(/for nightly, cron runs may not start.*for once, .*for web, a failed deployment/);
 });
 
-function describedWith(abilities: readonly string[]) {
+function describedWith(abilities: readonly Ability[]) {
   return create(NodeDescriptionSchema, { hostname: 'old', engine: { labels: abilityLabels(abilities) } });
 }

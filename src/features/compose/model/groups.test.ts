@@ -8,7 +8,7 @@ import {
   ServiceSchema,
   type Service,
 } from '../../../api/index.js';
-import { abilityLabels } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import { mapValues, type Named, type Project } from './project.js';
 import { Remarks } from './remarks.js';
@@ -39,7 +39,7 @@ function translated(
   wantsNewDefaults = false,
 ) {
   const engineOf = (id: string) => ({
-    labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', ...(id === 'w1' ? ['privileged'] : [])]),
+    labels: abilityLabels([PROTOCOL_LEVEL, 'containers', ...(id === 'w1' ? ['privileged'] : [])]),
   });
   const deployTarget: DeployTarget = {
     directory: '/srv/shop',

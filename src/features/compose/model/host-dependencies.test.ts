@@ -9,7 +9,7 @@ import {
   NodeStatus_State,
   ServiceSchema,
 } from '../../../api/index.js';
-import { abilityLabels } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import type { DeployTarget } from './placement.js';
 import type { Named } from './project.js';
 import { Remarks } from './remarks.js';
@@ -24,7 +24,7 @@ const ADOPTED = create(AdoptedProjectSchema, {
 const TAKEOVER = { projectNodeId: 'w1', adopted: ADOPTED, takeoverContainers: [] };
 
 function node(id: string, { availability = NodeSpec_Availability.ACTIVE, state = NodeStatus_State.READY } = {}) {
-  const engine = { labels: abilityLabels(['labels', 'run-once', 'compose', 'containers', 'privileged']) };
+  const engine = { labels: abilityLabels([PROTOCOL_LEVEL, 'containers', 'privileged']) };
   const description = { hostname: id, engine };
   return create(NodeSchema, { id, spec: { availability }, status: { state }, role: NodeRole.MANAGER, description });
 }

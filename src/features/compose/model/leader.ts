@@ -15,9 +15,8 @@ export function checkLeader(project: Project, file: StackFile, nodes: readonly N
   if (leader === undefined) return;
   const cause = `the leader ${leader.description?.hostname ?? leader.id} is stock`;
   for (const [name, { labels, deploy }] of Object.entries(file.services)) {
-    for (const { label, loss, ability } of LABEL_RULES) {
-      // A rule with an `ability` belongs to a later release. The plan only warns of such a label, so it is not refused.
-      if (loss === undefined || ability !== undefined || (labels[label] ?? deploy.labels[label]) === undefined)
+    for (const { label, loss, isLossTolerated } of LABEL_RULES) {
+      if (loss === undefined || isLossTolerated === true || (labels[label] ?? deploy.labels[label]) === undefined)
         continue;
       remarks.refuse(`services.${name}`, `${cause}, so ${loss} (${label}): upgrade or demote it`);
     }

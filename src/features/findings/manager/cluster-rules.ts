@@ -16,8 +16,8 @@ import {
 } from '../../../api/index.js';
 import { argv, listOf, remedy } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
-import { lossesUnder, olderManagers } from '../../labels/model/label-losses.js';
-import { stockManagersWords } from '../../../specs/node-programs.js';
+import { lossesOf } from '../../labels/model/label-losses.js';
+import { stockManagers, stockManagersWords } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
@@ -48,15 +48,14 @@ export function holdFindings(tx: ReadTransaction): readonly Finding[] {
 }
 
 export function stockManagerFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const older = olderManagers(tx.find('node', by.all()));
-  if (older.length === 0) return [];
+  const managers = stockManagers(tx.find('node', by.all())).map(nodeName).sort();
+  if (managers.length === 0) return [];
   const all = tx
     .find('service', by.all())
     .filter(({ spec }) => spec?.annotations?.labels[CRON_OF_LABEL] === undefined)
-    .map(({ spec }) => ({ name: spec?.annotations?.name ?? '', ...lossesUnder(older, spec, loginLosses(tx, spec)) }));
+    .map(({ spec }) => ({ name: spec?.annotations?.name ?? '', losses: lossesOf(spec, loginLosses(tx, spec)) }));
   const losses = all.flatMap(({ name, losses: own }) => own.map((loss) => ({ loss, name })));
   if (losses.length === 0) return [];
-  const managers = [...new Set(all.flatMap((one) => one.managers))].sort();
   const lines = [...Map.groupBy(losses, ({ loss }) => loss)].map(([loss, services]) => {
     return `for ${listOf(services.map(({ name }) => name))}, ${loss}`;
   });
@@ -68,7 +67,7 @@ export function stockManagerFindings(tx: ReadTransaction, nowMs: number): readon
       subject: '',
       what: stockManagersWords(managers),
       why: `while such a manager leads: ${lines.sort().join('; ')}`,
-      ...remedy('run this release of swarmd there, or:', argv`swarmctl node demote ${managers}`),
+      ...remedy('run swarmd there, or:', argv`swarmctl node demote ${managers}`),
       sinceMs: nowMs,
     },
   ];

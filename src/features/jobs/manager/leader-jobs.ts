@@ -14,7 +14,8 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { newId, type Clock, type Random } from '../../../base/index.js';
-import { CONTAINERS_ABILITY, hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction, type Store, type WriteTransaction } from '../../../store/index.js';
 import { nodeTrouble } from '../../data/model/index.js';
 import { endOfRun, singleRunOn } from '../model/single-run.js';
@@ -84,6 +85,6 @@ export function jobNode(tx: ReadTransaction, leaderId: string): Node | undefined
       ({ status, spec }) =>
         status?.state === NodeStatus_State.READY && spec?.availability === NodeSpec_Availability.ACTIVE,
     )
-    .filter((node) => hasAbility(node, SINCE_0_11))
+    .filter(runsSwarmd)
     .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))[0];
 }

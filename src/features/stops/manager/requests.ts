@@ -12,10 +12,9 @@ import {
 import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
-import { SINCE_0_13 } from '../../../specs/abilities.js';
 import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
-import { managersWithout, stockManagersWords } from '../../../specs/node-programs.js';
+import { stockManagers, stockManagersWords } from '../../../specs/node-programs.js';
 import { isLive } from '../../../specs/replicas.js';
 import { hasStopPhase, isHalted, resumed } from '../../../specs/stops.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
@@ -63,10 +62,12 @@ function phaseAfter(tx: ReadTransaction, verb: Verb, service: Service): StopPhas
 }
 
 function checkManagers(tx: ReadTransaction, verb: Exclude<Verb, 'start'>): void {
-  const older = managersWithout(tx.find('node', by.all()), SINCE_0_13).map(nodeName);
-  if (older.length === 0) return;
+  const stock = stockManagers(tx.find('node', by.all())).map(nodeName);
+  if (stock.length === 0) return;
   const otherwise = verb === 'stop' ? 'swarmctl service scale SERVICE=0' : 'swarmctl service restart SERVICE';
-  throw refusal(`${stockManagersWords(older)}, which ignores a ${verb} when it leads: upgrade, or use ${otherwise}`);
+  throw refusal(
+    `${stockManagersWords(stock)}, which ignores a ${verb} when it leads: switch to swarmd, or use ${otherwise}`,
+  );
 }
 
 /** Warns if a restart would replace working tasks of the previous spec by those of a failed update. */

@@ -4,7 +4,7 @@ import { create, NodeSchema, TaskSchema, Tunnels, type TunnelOffer } from '../..
 import { aborted, errorText, NEVER, SILENT_LOGGER } from '../../../base/index.js';
 import { createClient, LocalChannel, openTask, tunnelEnd } from '../../../rpc/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
-import { abilityLabels, SINCE_0_9 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { AgentTunnels } from '../agent/tunnels.js';
 import { TunnelServer } from './tunnel-server.js';
 
@@ -14,7 +14,7 @@ function setUp(agent: 'answers' | 'silent' | 'stock', onOffer?: (offer: TunnelOf
   const offers: TunnelOffer[] = [];
   const running = new Set<AbortSignal>();
   const bugs: string[] = [];
-  const labels = agent === 'stock' ? {} : abilityLabels([SINCE_0_9]);
+  const labels = agent === 'stock' ? {} : abilityLabels([PROTOCOL_LEVEL]);
   const server = new TunnelServer({
     clock,
     random: new SeededRandom(1),
