@@ -37,6 +37,8 @@ export async function makeTraefik(directory: string): Promise<string> {
 export class ProxyLab {
   /** Takes the commands. */
   manager: Host;
+  /** The path of swarmctl. */
+  client = SWARMCTL;
 
   private constructor(
     readonly lan: TestNetwork,
@@ -90,7 +92,7 @@ export class ProxyLab {
       DOCKER_CONFIG: this.home,
       DOCKER_HOST: `unix://${socketPath}`,
     };
-    return runCommand(SWARMCTL, words(`--socket ${controlSocket} ${command}`), { env, ...HEAVY });
+    return runCommand(this.client, words(`--socket ${controlSocket} ${command}`), { env, ...HEAVY });
   }
 
   /** Returns all that it has printed. */
