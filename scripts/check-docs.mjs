@@ -33,7 +33,7 @@ const STORED_KIND = /KIND = (?:\{\s*name: )?'(com\.swarmkit\.[\w.-]+)'/g;
 const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarmctl\/nouns\/doctor)/;
 const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
-const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)/g;
+const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)|(?<=\b(?:[Ss]ince|[Rr]eleases?) )0\.\d+/g;
 const FILE = /(?<![\w/.$@-])(?:bench|bin|docs|examples|proto|scripts|src|test|testdata)\/[\w/.*{},-]*/g;
 /** Phrases that nobody searches for, each with what to write instead. */
 const BANNED_PHRASES = [
@@ -155,14 +155,11 @@ export function sizeProblems(pages) {
   return [`${INDEX}: the manual has ${words} words, and may have ${MANUAL_WORDS_MAX}: ${remedy}`];
 }
 
-/** What a feature needs is written as "since 0.13". Whole release numbers belong to the steps of an upgrade. */
+/** The manual describes today's product. Release numbers belong to the steps of an upgrade. */
 function strayReleases(page, text) {
   const isManual = page === 'README.md' || page.startsWith('docs/');
   const releases = isManual && page !== UPGRADING && page !== PERFORMANCE ? (text.match(RELEASE) ?? []) : [];
-  return releases.map(
-    (release) =>
-      `the release number ${release} belongs in ${UPGRADING}: write what a feature needs as "since ${release.replace(/\.\d+$/, '')}"`,
-  );
+  return releases.map((release) => `"${release}" belongs in ${UPGRADING}: describe what is true today`);
 }
 
 function bannedPhrases(prose) {

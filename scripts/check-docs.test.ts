@@ -44,9 +44,11 @@ it.each([
   expect(check(text)).toEqual([`docs/internals/testing.md: ${problem}`]);
 });
 
-it('allows "since 0.13" everywhere, and whole release numbers only on the page about upgrading', () => {
-  const text = 'Since 0.5.0. Not since 0.13, 10.0.5.1, 0.0.0.0, nft 1.0.6 or restic/restic:0.18.1.';
-  expect(check(text)).toEqual([expect.stringContaining('the release number 0.5.0 belongs in docs/operate/upgrade.md')]);
+it('allows release numbers only on the page about upgrading', () => {
+  const text = 'In 0.5.0, and since 0.13. Not 0.5 s, 10.0.5.1, 0.0.0.0, nft 1.0.6 or restic/restic:0.18.1.';
+  expect(check(text)).toEqual(
+    ['0.5.0', '0.13'].map((release) => expect.stringContaining(`"${release}" belongs in docs/operate/upgrade.md`)),
+  );
   expect(problemsOf('docs/operate/upgrade.md', text, known)).toEqual([]);
 });
 
