@@ -101,12 +101,6 @@ it.each(['swarmkit.invalid/web:0a', 'a'.repeat(64), `m@${OLD}`])('restores %s wi
   expect((await deploy({ web: name }, [specOf('web', name, 'fix:1')], {})).images).toEqual([name]);
 });
 
-it('leaves the image of a followed tag as release 0.10.0 wrote it', async () => {
-  const deployed = specOf('web', `m@${NEW}`, `m@${NEW}`, on('amd64'));
-  const { specs } = await deploy({ web: 'm' }, [deployed], { ...FOUND, policy: 'follow' });
-  expect(specs[0]?.task).toEqual(deployed.task);
-});
-
 it('leaves services that all lack a digest, and names the remedy', async () => {
   const { images, said } = await deploy({ web: 'm:1' }, [specOf('web', 'm:1')], FOUND);
   expect([images, said]).toEqual([['m:1'], expect.stringMatching(/without a digest.*pull_policy: always/)]);

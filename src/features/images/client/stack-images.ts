@@ -14,12 +14,11 @@ import {
 } from '../../../api/index.js';
 import { oneLine, shellWord } from '../../../base/index.js';
 import { chooseImage, imageRemarks, type ExactImage, type ImageFacts, type ImageUse } from './image-choice.js';
-import { digestOf, isImageOf, isSameImage, plainName } from '../model/image-names.js';
+import { digestOf, isImageOf, plainName } from '../model/image-names.js';
 
 /**
  * Replaces the digest for an image that no registry has: `NODE/FINGERPRINT` of the image that a manager had under the
- * name. It is copied to the container's labels only when it has changed, because that replaces the tasks. It lacks our
- * prefix, because older leaders report or refuse unknown labels that have it.
+ * name. It is copied to the container's labels only when it has changed, because that replaces the tasks.
  */
 const CONTENT_LABEL = `${IMAGE_LABEL}.content`;
 
@@ -89,7 +88,7 @@ function useOf(name: string, users: readonly ServiceSpec[], holders: readonly Se
 function withImage(spec: ServiceSpec, chosen: ExactImage, old: ServiceSpec | undefined): ServiceSpec {
   const { task } = spec;
   if (task?.runtime.case !== 'container') return spec;
-  const stays = old !== undefined && isSameImage(imageOfSpec(old.task), chosen.image);
+  const stays = old !== undefined && plainName(imageOfSpec(old.task)) === plainName(chosen.image);
   const { image, platforms } = stays ? exactImageOf(old) : chosen;
   const placement =
     platforms.length === 0

@@ -15,11 +15,6 @@ export function isImageOf(image: string, name: string): boolean {
   return plain === name || plain.startsWith(`${name}@`);
 }
 
-/** Whether two spellings stand for the same. Earlier releases wrote a followed `latest` without its tag. */
-export function isSameImage(deployed: string, wanted: string): boolean {
-  return [wanted, wanted.replace(':latest@', '@')].some((one) => plainName(one) === plainName(deployed));
-}
-
 export function digestOf(image: string): string | undefined {
   return image.split('@')[1];
 }
