@@ -3,8 +3,8 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 
 import type { ImageStore } from '../../../src/agent/exec/index.js';
-import { BackupPipeSchema, create, Tunnels } from '../../../src/api/index.js';
-import { NEVER, sleep } from '../../../src/base/index.js';
+import { BackupPipeSchema, create, taskState, TaskState, Tunnels } from '../../../src/api/index.js';
+import { Code, NEVER, sleep, SwarmError } from '../../../src/base/index.js';
 import { allOf } from '../../../src/classic/cluster/cluster-world.test-helper.js';
 import { pipeParts, scratchIn } from '../../../src/features/backups/model/pipe.js';
 import { fetchImage } from '../../../src/features/images/manager/fetch-image.js';
@@ -16,9 +16,12 @@ const IMAGE = 'swarmkit.invalid/web:1';
 
 /** Gives a machine an image store, whose archives take two seconds. */
 function equip({ cluster }: QuorumWorld, machine: SimMachine, archives: string[]) {
-  const seen = { archives, begun: 0 };
+  const seen = { archives, begun: 0, isAway: false };
   const images: Pick<ImageStore, 'has' | 'save' | 'load'> = {
-    has: async () => archives.length > 0,
+    has: async () => {
+      if (seen.isAway) throw new SwarmError(Code.UNAVAILABLE, 'the engine does not answer');
+      return archives.length > 0;
+    },
     async *save(_name, signal) {
       yield Buffer.from('from a ');
       await sleep(cluster.clock, 2_000, signal);
@@ -69,6 +72,17 @@ it('takes no image from a worker, says so, and goes on when a manager has it', a
   manager.archives.push('manager');
   await world.cluster.until(() => world.running().length === 2, 60_000, 'tasks');
   expect(late.archives).toEqual(['from a manager']);
+});
+
+it('waits for a manager whose engine does not answer, and does not say that it lacks the image', async () => {
+  const world = await new QuorumWorld(2).begin(1, 0);
+  const manager = equip(world, world.leaderAndOthers()[0], ['manager']);
+  manager.isAway = true;
+  await runOnNewNode(world);
+  await world.step(10_000);
+  expect(world.tasks().map(taskState)).toEqual([TaskState.PREPARING, TaskState.PREPARING]);
+  manager.isAway = false;
+  await world.cluster.until(() => world.running().length === 2, 60_000, 'tasks');
 });
 
 it('gives the image of a database to the node that loads its dump, and to no other', async () => {

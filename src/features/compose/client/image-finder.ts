@@ -1,4 +1,5 @@
 import { isSwarmImage } from '../../../api/index.js';
+import { Code, isSwarmError } from '../../../base/index.js';
 import { isSettled, type ImageFacts, type ImageUse } from '../../images/client/image-choice.js';
 import { findImage, localImage } from '../../images/client/push.js';
 import { registryAnswer, type RegistryAnswer } from '../../images/client/registry.js';
@@ -140,8 +141,12 @@ export class ImageFinder {
 
   async #onManager(name: string): Promise<ImageFacts['local']> {
     const { connection, engine, isAdmin } = this.#deps;
-    // Errors are ignored, because a manager may run without a Docker Engine.
-    const image = isAdmin ? await findImage(engine, name, connection.signal).catch(() => undefined) : undefined;
+    if (!isAdmin) return undefined;
+    const image = await findImage(engine, name, connection.signal).catch((error: unknown) => {
+      // A manager may run without a Docker Engine.
+      if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
+      return undefined;
+    });
     return image && { nodeId: this.#nodeId, fingerprint: imageFingerprint(image).slice(0, TAG_DIGITS) };
   }
 }

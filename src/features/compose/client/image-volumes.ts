@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { NodeSpec_Availability, parseSwitch, taskState, TaskState, unlessWrong } from '../../../api/index.js';
-import { isSwarmError, within } from '../../../base/index.js';
+import { Code, isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
 import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
@@ -204,8 +204,7 @@ function localImages({ engine, connection, built }: ImageVolumeDeps, project: Pr
     const image = built?.get(name)?.equivalentId ?? built?.get(name)?.name ?? own.get(name) ?? service.image ?? '';
     const path = `/images/${encodeURIComponent(image)}/json`;
     const answer =
-      answers.get(path) ??
-      unlessRefused(connection, engine.json<Inspected>({ method: 'GET', path }, connection.signal));
+      answers.get(path) ?? engine.json<Inspected>({ method: 'GET', path }, connection.signal).catch(unlessLacking);
     answers.set(path, answer);
     return answer;
   };
@@ -228,6 +227,13 @@ function unlessRefused<T>({ signal }: Connection, answer: Promise<T>): Promise<T
     if (!isSwarmError(error) || signal.aborted) throw error;
     return undefined;
   });
+}
+
+/** Only an answer says that the engine has no such image for this user. A failure would hide the image's volumes. */
+function unlessLacking(error: unknown): undefined {
+  const answers = [Code.NOT_FOUND, Code.UNIMPLEMENTED, Code.PERMISSION_DENIED, Code.INVALID_ARGUMENT];
+  if (!answers.some((code) => isSwarmError(error, code))) throw error;
+  return undefined;
 }
 
 function cleaned(path: string): string {

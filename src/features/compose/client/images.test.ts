@@ -27,6 +27,8 @@ let services: Named<ProjectService>;
 /** The engine's images by name, and the registry's digests or errors. */
 let images: Map<string, ImageInspect>;
 let registry: Map<string, string | Code>;
+/** An image that the engine fails to inspect. */
+let unreadable: string;
 /** What the next build yields, and what a build of only its `FROM` does. */
 let result: ImageInspect;
 let base: ImageInspect;
@@ -87,6 +89,7 @@ function engineAnswer(path: string): unknown {
   if (path === '/info') return { Architecture: 'x86_64', Swarm: { NodeID: 'n1', Cluster: { ID: 'cluster1' } } };
   const [, kind, name = ''] = /^\/(images|distribution)\/(.+)\/json$/.exec(decodeURIComponent(path)) ?? [];
   if (kind === undefined) return [];
+  if (kind === 'images' && name === unreadable) throw new SwarmError(Code.INTERNAL, 'the engine has failed');
   const found = (kind === 'images' ? images.get(name) : registry.get(name)) ?? Code.NOT_FOUND;
   if (typeof found === 'number') throw new SwarmError(found, 'the words do not count');
   const Platforms = ['amd64', 'arm', 'arm', 'unknown'].map((one) => ({
@@ -103,6 +106,7 @@ beforeEach(async () => {
   [services, result, variables, files, calls] = [{ web: { build: {} } }, imageOf('own'), {}, [], []];
   [images, registry, answers] = [new Map(), new Map(), { n1: OfferedNode_Answer.HAS_IMAGE }];
   isPushDenied = false;
+  unreadable = '';
   hasOwnLogin = false;
   base = imageOf('base');
   baseSteps = '#4 [1/1] FROM base\n';
@@ -244,7 +248,7 @@ describe("a build beside the backups' keys", () => {
   const copying = (path: string) => ({ build: { context: '/app', dockerfile_inline: `FROM base\nCOPY ${path} /` } });
   beforeEach(() => void (files = ['/app/restic.env']));
 
-  it.each(['--yes', '--plan', '--yes --preview 1h'])('is refused before it starts, with %s', async (flags) => {
+  it.each(['--yes', '--plan'])('is refused before it starts, with %s', async (flags) => {
     services = { web: copying('.') };
     expect([await deploy(flags), count('build')]).toMatchObject([refused, 0]);
   });
@@ -374,7 +378,7 @@ describe('a build without a cache', () => {
     expect((await deploy('--yes --detach --take-over --json')).out).not.toContain('imageCauses');
   });
 
-  it('changes nothing in a service of 0.14.0, and knows the reasons from its next image on', async () => {
+  it('changes nothing in a service without a record of the parts, and knows the reasons from its next image on', async () => {
     await deploy();
     await world.run('service update shop_web --label-rm com.docker.stack.image.input-parts --detach');
     const { spec } = world.service();
@@ -432,7 +436,7 @@ describe('a build without a cache', () => {
     expect(await isReplaced('--push')).toBe(true);
   });
 
-  it('changes nothing in a service of 0.13.0, which has no record of its inputs', async () => {
+  it('changes nothing in a service that has no record of its inputs', async () => {
     await deploy();
     await world.run('service update shop_web --label-rm com.docker.stack.image.inputs --detach');
     expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
@@ -635,6 +639,20 @@ describe('an image of a registry', () => {
     services = { web: { image: 'm:typo' } };
     registry.set('m:typo', status);
     expect(await deploy()).toMatchObject({ code: 0, err: expect.stringContaining(`warning: ${text}`) });
+  });
+});
+
+it.each([
+  ['volumes', 'mine'],
+  ['content', 'mine:latest'],
+])("does not deploy an image whose %s the manager's engine has failed to show", async (_what, name) => {
+  services = { web: { image: 'mine' } };
+  images.set('mine:latest', result);
+  await deploy();
+  unreadable = name;
+  expect(await deploy('--yes --detach --take-over')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('the engine has failed'),
   });
 });
 

@@ -1,4 +1,5 @@
 import { argv, Code, commandLine, isSwarmError } from '../../../base/index.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { longCall } from '../../connection.js';
 import type { BoundFolder } from '../model/folders.js';
 import { projectNodeIdOf, type DeployTarget } from '../model/placement.js';
@@ -12,16 +13,18 @@ import type { ProjectDeps } from './compose-cli.js';
  */
 export async function checkInnerMounts(
   { connection, isAdmin }: Pick<ProjectDeps, 'connection' | 'isAdmin'>,
-  bound: readonly BoundFolder[],
+  bound: readonly Pick<BoundFolder, 'directory'>[],
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
   if (bound.length === 0 || !isAdmin) return;
   const nodeId = projectNodeIdOf(deployTarget);
+  const canLook = deployTarget.nodes.some((node) => node.id === nodeId && hasAbility(node, CONTAINERS_ABILITY));
   const request = { nodeId, directories: bound.map(({ directory }) => directory) };
   const report = await connection.adoptions.findInnerMounts(request, longCall(connection)).catch((error: unknown) => {
-    // A stock leader or node cannot look, which is no reason to refuse.
-    if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.FAILED_PRECONDITION)) return undefined;
+    // A stock leader, or a node that is stock or has no containers, cannot look, which is no reason to refuse.
+    if (isSwarmError(error, Code.UNIMPLEMENTED) || (isSwarmError(error, Code.FAILED_PRECONDITION) && !canLook))
+      return undefined;
     throw error;
   });
   const hostname = deployTarget.hostnames.get(nodeId) ?? nodeId;

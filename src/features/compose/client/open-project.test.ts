@@ -49,6 +49,7 @@ let trees: Record<string, (typeof KEY)[]>;
 let details: Details[];
 let assigned: string[];
 let compare: (request: CompareProjectRequest) => Promise<object>;
+let isRegistryAway: boolean;
 /** Older images that the registry still has. */
 let olderDigests: string[];
 /** The states in which the command sees an earlier takeover. */
@@ -115,6 +116,7 @@ beforeEach(async () => {
   allProfiles = {};
   trees = {};
   olderDigests = [];
+  isRegistryAway = false;
   compare = async () => ({});
   world.terminal.readFile = async () => KEY.read();
   world.extraServices = [
@@ -162,6 +164,7 @@ beforeEach(async () => {
   world.openEngine = () => ({
     json: async <T>({ path }: { readonly path: string }) => {
       if (path === '/info') return { Swarm: { NodeID: 'alpha', Cluster: { ID: 'cluster1' } } } as T;
+      if (path.startsWith('/distribution') && isRegistryAway) throw new SwarmError(Code.UNKNOWN, 'too many requests');
       const digest = /^\/distribution\/.*@(.*)\/json/.exec(path)?.[1];
       if (digest !== undefined && !olderDigests.includes(digest)) throw new SwarmError(Code.NOT_FOUND, 'unknown');
       if (path.startsWith('/distribution')) return { Descriptor: { digest: NEWEST } } as T;
@@ -240,6 +243,13 @@ describe('--adopt', () => {
     write({ ...DB, ...written });
     expect((await deploy('--adopt=app')).err).toContain('keeps the image that it ran under Compose');
     expect(spec()?.image).toBe(image);
+  });
+
+  it("keeps a database's image if it has no digest, and the registry does not say what its name means", async () => {
+    runs({ imageDigests: [] });
+    isRegistryAway = true;
+    await deploy('--adopt=app');
+    expect(spec()?.image).toBe(RUNNING);
   });
 
   it.each<[string, object, object]>([

@@ -10,6 +10,7 @@ import { withAdopted } from '../model/adopted.js';
 import {
   adoptionOf,
   composeFilesOf,
+  isDatabase,
   matchContainers,
   runningDigest,
   type MatchedContainer,
@@ -207,8 +208,10 @@ async function withRegistrysImage(deps: ProjectDeps, matched: MatchedContainer):
   if (details.hasTagMoved && details.imageId !== '' && (await answerFor(byDigest)) === 'found')
     return { ...matched, details: { ...details, imageDigests: [byDigest] } };
   // An image that was loaded from a file has no digest. If the registry has an image of that name, a node would pull
-  // that other image, so the tag counts as moved.
-  const hasTagMoved = details.hasTagMoved || (await answerFor(details.image)) === 'found';
+  // that other image, so the tag counts as moved. A database takes no such risk if the registry does not answer.
+  if (details.hasTagMoved) return matched;
+  const answer = await answerFor(details.image);
+  const hasTagMoved = answer === 'found' || (answer === 'failed' && isDatabase(matched));
   return { ...matched, details: { ...details, hasTagMoved } };
 }
 

@@ -1,6 +1,15 @@
 import { TemporaryError, type Executor, type ImageStore } from '../../../agent/exec/index.js';
 import { Images, imageOfSpec, isSwarmImage, type Task } from '../../../api/index.js';
-import { aborted, Code, errorText, orAborted, sleep, SwarmError, type Clock } from '../../../base/index.js';
+import {
+  aborted,
+  Code,
+  errorText,
+  isSwarmError,
+  orAborted,
+  sleep,
+  SwarmError,
+  type Clock,
+} from '../../../base/index.js';
 import { createClient, type RpcChannel, type SentPart } from '../../../rpc/index.js';
 import { dataOf } from './image-offers.js';
 
@@ -64,6 +73,8 @@ export class SwarmImages {
         return await load(dataOf(createClient(Images, channel).fetchImage({ name }, { signal })), images, signal);
       } catch (cause) {
         if (signal.aborted || attempt < ATTEMPTS_MAX) continue;
+        if (isSwarmError(cause, Code.UNAVAILABLE))
+          throw new TemporaryError(`waits for image ${name}: ${errorText(cause)}`, cause);
         const text = `cannot get image ${name}: ${errorText(cause)}: run swarmctl stack deploy again`;
         throw new SwarmError(Code.NOT_FOUND, text, { cause });
       }

@@ -3,13 +3,15 @@ import {
   imageOfSpec,
   ImagePartSchema,
   NodeRole,
+  NodeStatus_State,
   type ImagePart,
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
-import { Code, errorText, SwarmError } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, SwarmError } from '../../../base/index.js';
 import {
   callingNode,
+  isNodeFailure,
   openTunnel,
   outputData,
   type CallContext,
@@ -62,17 +64,27 @@ export async function archiveFrom(
 
 /**
  * Reads an image from the first manager that has it. Workers are not asked: they must not decide what other nodes run.
+ * @throws SwarmError NotFound if each manager lacks it or is down, and Unavailable if one of them has not answered.
  */
 export async function openImage(name: string, { store, tunnels }: FetchDeps, signal: AbortSignal): Promise<Tunnel> {
   const managers = store.view((tx) => tx.find('node', by.all())).filter(({ role }) => role === NodeRole.MANAGER);
   const refusals: string[] = [];
-  for (const { id, description } of managers) {
+  let isCertain = true;
+  for (const { id, description, status } of managers) {
     try {
       return await openTunnel(tunnels, { nodeId: id, kind: { case: 'image', value: name } }, signal);
     } catch (error) {
       signal.throwIfAborted();
       refusals.push(`${description?.hostname ?? id}: ${errorText(error)}`);
+      isCertain &&= status?.state === NodeStatus_State.DOWN || saysNoImage(error);
     }
   }
-  throw new SwarmError(Code.NOT_FOUND, `no manager has it (${refusals.sort().join('; ')})`);
+  const reasons = refusals.sort().join('; ');
+  if (isCertain) throw new SwarmError(Code.NOT_FOUND, `no manager has it (${reasons})`);
+  throw new SwarmError(Code.UNAVAILABLE, `not every manager has said whether it has ${name} (${reasons})`);
+}
+
+/** Whether a manager's error is an answer: it lacks the image, or supplies none, as with stock Docker or no engine. */
+function saysNoImage(error: unknown): boolean {
+  return isSwarmError(error, Code.NOT_FOUND) || isNodeFailure(error, 'unsupported');
 }

@@ -87,6 +87,13 @@ describe('a setup', () => {
     expect([await host.change(), host.state()['api']]).toEqual(['', 'swarmd.socket']);
   });
 
+  it('is refused if the engine does not say which containers run', async () => {
+    const host = new FakeHost();
+    host.silentSocket = API_SOCKET;
+    expect(await host.change()).toContain('the Docker Engine of this machine does not answer');
+    expect(host.state()).toEqual(new FakeHost().state());
+  });
+
   it('is taken back if the engine does not answer at its new socket', async () => {
     const host = new FakeHost();
     host.silentSocket = ENGINE_SOCKET;

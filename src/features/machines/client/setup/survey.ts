@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 
-import { errorText, NEVER, within } from '../../../../base/index.js';
+import { Code, errorText, isSwarmError, NEVER, within } from '../../../../base/index.js';
 import { runningContainers, type RunningContainer } from './containers.js';
 import { engineObstacle, engineStart, mtuWarning, socketObstacle, stopTimeoutWarning } from './engine-settings.js';
 import { refused, type Host } from './host.js';
@@ -8,7 +8,7 @@ import type { HostState } from './plan.js';
 import { dependentsOfDocker, propertiesOf } from './systemd.js';
 import { API_SOCKET, ENGINE_SOCKET, UNIT_FILES, type SocketAccess, type Units } from './units.js';
 
-/** How long to wait for the engine before it counts as absent. The first request may have to start it. */
+/** How long to wait for the engine to answer. The first request may have to start it. */
 const ENGINE_TIMEOUT_MS = 30_000;
 
 /** A machine before it is changed. */
@@ -41,7 +41,11 @@ export async function survey(isDocker: boolean, host: Host): Promise<Survey> {
       { method: 'GET', path: '/info' },
       signal,
     ),
-  ).catch(() => undefined);
+  ).catch((error: unknown) => {
+    // The setup restarts the engine. One that is only slow may be in a swarm, or have containers to start again.
+    if (!isDocker || files.isMoved || !isSwarmError(error, Code.DEADLINE_EXCEEDED)) return undefined;
+    throw refused('the Docker Engine of this machine does not answer: try again when "docker info" works');
+  });
   const state = info?.Swarm?.LocalNodeState ?? 'inactive';
   if (isDocker && state !== 'inactive' && (socket === ENGINE_SOCKET || !files.isMoved)) {
     throw refused(
