@@ -318,7 +318,7 @@ requires({
     const running = () => home.ok(`docker ps --quiet --filter 'name=^${PREVIEW}_(db|etcd)' | wc -l`);
     await shop.isWhole();
     await shop.run(`echo '${PREVIEW_FILE}' >../preview.yaml
-      swarmctl stack deploy --yes ${PREVIEW} --preview 1d --file compose.yaml --file ../preview.yaml`);
+      swarmctl stack deploy --yes ${PREVIEW} --preview 1d --env-file .env --file compose.yaml --file ../preview.yaml`);
     expect(await running()).toBe('6');
     expect(await shop.curl(shop.node(1), '/', '--data sample', PREVIEW_HOST)).toMatch(/^shop \d\nsample$/);
     expect((await shop.curl(shop.node(1))).split('\n')).not.toContain('sample');

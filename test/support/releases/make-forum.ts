@@ -36,7 +36,7 @@ export async function makeForum(machine: StackHost): Promise<void> {
   await machine.compose('up --detach', 'forum');
   await machine.host.docker.ok(['exec', 'board-web-1', 'sh', '-c', 'echo compose | tee /posts/one /cache/one']);
   await machine.inForum('stack deploy forum --adopt=board --yes');
-  await machine.inForum('stack deploy forum-pr-1 --preview 90d --yes');
+  await machine.inForum('stack deploy forum-pr-1 --preview 90d --yes --env-file .env --env-file app.env');
   await machine.shell('forum-pr-1_web', 'echo preview >/posts/one');
 
   await machine.shell('forum_web', 'echo a stored line >/proc/1/fd/1');

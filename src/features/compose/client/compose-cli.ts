@@ -28,6 +28,7 @@ import {
   envOverrides,
   FILE_BYTES_MAX,
   fileName,
+  isUntracked,
   knownVariables,
   openEnvFile,
   usualFiles,
@@ -90,6 +91,8 @@ interface Invocation {
    */
   readonly envFiles: readonly EnvFile[];
   readonly areEnvFilesGiven: boolean;
+  /** The env files that Compose would use for that, but which a preview does not get. */
+  readonly withheldFiles: readonly EnvFile[];
 }
 
 /**
@@ -163,9 +166,16 @@ export class ComposeCli {
       : (nearestProject(files.absolute('.'), docker) ?? files.absolute('.'));
     const areEnvFilesGiven = envFile.length > 0;
     const paths = areEnvFilesGiven ? envFile : usualFiles(deps, directory, file.length > 0);
-    const envFiles = await Promise.all(paths.map((path) => openEnvFile(deps, directory, path)));
-    const needsFlags = areEnvFilesGiven || envFiles.some(({ isCopy }) => isCopy);
-    const variables = needsFlags ? envFiles.map(({ path }) => `--env-file=${path}`) : [];
+    const isPreview = previewMs !== undefined;
+    const areNamed = areEnvFilesGiven || Boolean(environment['COMPOSE_ENV_FILES']);
+    const withheld = isPreview && !areNamed ? paths.filter((path) => isUntracked(docker, path)) : [];
+    const open = (some: readonly string[]) => Promise.all(some.map((path) => openEnvFile(deps, directory, path)));
+    const envFiles = await open(paths.filter((path) => !withheld.includes(path)));
+    const withheldFiles = await open(withheld);
+    const needsFlags = areEnvFilesGiven || withheld.length > 0 || envFiles.some(({ isCopy }) => isCopy);
+    // Without any such flag, Compose would find the withheld files by itself.
+    const flagged = envFiles.length === 0 ? ['/dev/null'] : envFiles.map(({ path }) => path);
+    const variables = needsFlags ? flagged.map((path) => `--env-file=${path}`) : [];
     const mayNameFiles =
       directory !== files.absolute('.') ||
       'COMPOSE_FILE' in environment ||
@@ -174,7 +184,7 @@ export class ComposeCli {
     const input = file.includes('-') ? decodeText(await machine.readInput(FILE_BYTES_MAX), '--file -') : undefined;
     return new ComposeCli(deps, {
       stack,
-      isPreview: previewMs !== undefined,
+      isPreview,
       directory,
       selection,
       variables,
@@ -182,6 +192,7 @@ export class ComposeCli {
       mayNameFiles,
       envFiles,
       areEnvFilesGiven,
+      withheldFiles,
     });
   }
 

@@ -12,7 +12,7 @@ export function failureText(message: string, { isPreview }: { readonly isPreview
   // preview is told to set test values instead. Nothing can be stored for a preview before its first deployment, and it
   // must not get the values of production.
   if (isPreview && /env file .* not found/.test(message))
-    return `docker compose: ${message}. For a preview, write that file first, with test values`;
+    return `docker compose: ${message}. For a preview, write that file first, with test values, and name it with --env-file`;
   if (isPreview && /required variable .* is missing a value/.test(message))
     return `docker compose: ${message}. For a preview, set a test value in the shell or with --env-file`;
   if (/required variable .* is missing a value|env file .* not found/.test(message))

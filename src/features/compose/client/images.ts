@@ -114,6 +114,7 @@ export async function refuseKeysInBuilds(deps: ProjectDeps, prepared: Prepared, 
     disk: deps.docker,
     directory: deps.compose.invocation.directory,
     read: (path: string) => readBuildFile(deps, path),
+    withheldFiles: prepared.opened.withheldFiles,
     isLegacy: usesLegacyBuilder(deps),
     mayReadMore: async (name: string) => (await inputs?.areKnown(name)) === false,
   };

@@ -30,6 +30,8 @@ export interface Builder {
   readonly directory: string;
   /** Returns undefined if there is no such file. */
   readonly read: (path: string) => Promise<Uint8Array | undefined>;
+  /** Env files that must stay out of the builds too, because those are a preview's. */
+  readonly withheldFiles?: readonly string[] | undefined;
   /** Whether it is the legacy builder, which runs every stage and knows no ignore list for one Dockerfile. */
   readonly isLegacy: boolean;
   /** Whether a service's build may read more than its Dockerfile says, as by `ONBUILD` in a base image. */
@@ -53,13 +55,17 @@ export async function checkKeysInBuilds(
   builder: Builder,
   remarks: Remarks,
 ): Promise<void> {
-  const known = knownKeyFiles(project, builder);
+  const realPath = (path: string): string => builder.disk.realPath?.(path) ?? path;
+  const withheld = builder.withheldFiles?.map(realPath) ?? [];
+  const known = [...knownKeyFiles(project, builder), ...withheld];
   for (const name of withUsedBuilds(project, services)) {
     for (const context of await contextsOf(project, name, builder)) {
       for (const { path, isRead } of keysIn(context, known, builder)) {
         if (!isRead && !(await builder.mayReadMore(name))) continue;
         const remedy = context.list.problem ?? `add the line ${patternFor(path)} at the end of ${context.list.path}`;
-        const text = `it may copy ${path} into the image, with the keys of your backups: ${remedy}`;
+        const text = withheld.includes(join(realPath(context.directory), path))
+          ? `it may copy ${path} into the preview's image, and git does not track that env file: ${remedy}`
+          : `it may copy ${path} into the image, with the keys of your backups: ${remedy}`;
         remarks.refuse(`services.${name}.build`, text);
       }
     }

@@ -35,6 +35,7 @@ import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFil
 import { noteVolumesOfRenamed } from '../model/unmatched-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { adoptVariables } from './import-variables.js';
+import { checkPreviewEnvFiles } from './preview-env-files.js';
 import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 
 /** The project as its files describe it, adjusted to what `docker compose up` has created on the nodes. */
@@ -57,6 +58,8 @@ export interface OpenedProject {
   readonly variables: StackVariable[];
   /** The env files to record in the swarm, so that the next deployment notices if it lacks one. */
   readonly envFiles: UsedEnvFile[];
+  /** The absolute paths of the env files that a preview must not get. */
+  readonly withheldFiles?: readonly string[];
 }
 
 /**
@@ -109,8 +112,9 @@ async function openPreview(
   const { project, readRemarks } = await read(deps);
   remarks.add(readRemarks);
   const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
+  const withheldFiles = await checkPreviewEnvFiles(deps, project, remarks);
   const targetFacts = { isPreview: true, isRemote: true, adopted: undefined };
-  return { project: asPreview(project, remarks), targetFacts, candidates: [], variables: [], envFiles };
+  return { project: asPreview(project, remarks), targetFacts, candidates: [], variables: [], envFiles, withheldFiles };
 }
 
 async function read(deps: ProjectDeps): Promise<{ readonly project: Project; readonly readRemarks: Remarks }> {

@@ -205,7 +205,12 @@ export async function parseEnvFiles(
  */
 export function untrackedFiles({ docker }: Pick<Toolchain, 'docker'>, byService: Named<readonly EnvFile[]>): EnvFile[] {
   const files = distinctFiles(byService).filter(({ file }) => file !== DOT_ENV);
-  return files.filter(({ path }) => !docker.exists(path) || (docker.trackedIn(path)?.size ?? 0) === 0);
+  return files.filter(({ path }) => !docker.exists(path) || isUntracked(docker, path));
+}
+
+/** Whether this machine has the file, and git does not track it. */
+export function isUntracked(docker: Toolchain['docker'], path: string): boolean {
+  return docker.exists(path) && !docker.exists(`${path}/.`) && (docker.trackedIn(path)?.size ?? 0) === 0;
 }
 
 /** The env files of all services, each once. */
