@@ -103,7 +103,7 @@ export const LABELS = {
   'cron.deadline': [
     'service',
     USER,
-    'time limit of a run, including waits and retries, in `d`, `h`, `m` and `s`, such as `1h30m`; default none. An invalid value gives only a warning',
+    'time limit of a run, including waits and retries, such as `1h30m`; default none. An invalid value gives only a warning',
   ],
   'stack.revisions': ['service', USER, 'how many [revisions](deployments.md#revisions) of its stack to keep'],
   'stack.on-failure': ['service', USER, '`rollback`: a failed update rolls back its whole deployment'],

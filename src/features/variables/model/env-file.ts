@@ -31,7 +31,7 @@ export function inheritedNamesIn(text: string): string[] {
 }
 
 /**
- * The values of an env file. Rare syntax, such as `${NAME:-default}`, is left as it is written.
+ * The values of an env file. Rare syntax, such as a default value, is left as it is written.
  * @param outer the variables that references find first.
  */
 export function valuesIn(text: string, outer: ReadonlyMap<string, string> = new Map()): ReadonlyMap<string, string> {
