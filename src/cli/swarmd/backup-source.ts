@@ -2,8 +2,15 @@ import { resolve } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 
 import { minuteText } from '../../api/index.js';
-import { Code, invalid, oneLine, refusal, SwarmError, type Disk } from '../../base/index.js';
-import { parseRecoveryFile, RECOVERY_FILE_BYTES_MAX, type RecoveryFile } from '../../features/backups/model/index.js';
+import { Code, invalid, isSwarmError, oneLine, refusal, SwarmError, type Disk } from '../../base/index.js';
+import {
+  BACKUP_FAILURES,
+  parseRecoveryFile,
+  RECOVERY_FILE_BYTES_MAX,
+  wantedFor,
+  type RecoveryFile,
+  type WantedSnapshots,
+} from '../../features/backups/model/index.js';
 import {
   swarmFailure,
   swarmProgram,
@@ -67,7 +74,12 @@ async function startOf(path: string, disk: Disk): Promise<Uint8Array> {
 async function fetchState(recovery: RecoveryFile, request: SourceRequest, disk: Disk): Promise<BackupSource> {
   const secret = openingSecrets(recovery.backupKey, `SWARMKIT_KEY in ${request.name}`);
   const restic = (...args: readonly string[]) => runRestic(recovery, request.name, args);
-  const all = swarmSnapshots(await text(restic('list')), recovery.clusterId);
+  const list = async (wanted: WantedSnapshots) =>
+    swarmSnapshots(await text(restic('list', wanted)), recovery.clusterId);
+  const all = await list(wantedFor(request.snapshot)).catch(async (error: unknown) => {
+    if (!isSwarmError(error, Code.DATA_LOSS)) throw error;
+    throw refusal(`${error.message}. The newest that can be read are ${newestOf(await list('readable'))}`);
+  });
   const state = chosenState(all, recovery, request.snapshot);
   const path = `${request.scratch}/backup ${state.id.slice(0, 8)}`;
   await disk.writeFileAtomic(path, await buffer(restic('fetch', state.id, state.path)), 0o600);
@@ -85,21 +97,29 @@ function chosenState(all: readonly SwarmSnapshot[], { clusterId }: RecoveryFile,
   const states = all.filter(({ image }) => image === undefined);
   const chosen = states.findLast(({ id }) => id.startsWith(selector));
   if (chosen !== undefined) return chosen;
-  const listed = states.slice(-LISTED_MAX).map(({ id, timeMs }) => `${id.slice(0, 8)} of ${minuteText(timeMs)}`);
   const text =
     states.length === 0
       ? `the repository has no backup of the swarm ${clusterId}: check RESTIC_REPOSITORY, or take a newer recovery file`
-      : `--snapshot: the swarm has no backup ${selector}; its newest are ${listed.join(', ')}`;
+      : `--snapshot: the swarm has no backup ${selector}; its newest are ${newestOf(all)}`;
   throw new SwarmError(Code.NOT_FOUND, text);
+}
+
+function newestOf(all: readonly SwarmSnapshot[]): string {
+  const newest = all.filter(({ image }) => image === undefined).slice(-LISTED_MAX);
+  return newest.map(({ id, timeMs }) => `${id.slice(0, 8)} of ${minuteText(timeMs)}`).join(', ') || 'none';
 }
 
 function runRestic({ image, keys }: RecoveryFile, name: string, args: readonly string[]): AsyncIterable<Uint8Array> {
   const run = ['run', '--rm', '--interactive', '--log-driver=none', '--tmpfs=/run/secrets', '--entrypoint=sh'];
-  return dockerOutput([...run, '--', image, ...TAKE_KEYS, ...swarmProgram(), ...args], `${keys}\n`, (code, errors) =>
-    refusal(
-      DOCKER_FAILURES.includes(code)
-        ? `docker cannot run ${image} (${oneLine(errors).slice(-300)}): let this machine pull it, or correct SWARMKIT_IMAGE in ${name}`
-        : swarmFailure(code, errors, name),
-    ),
+  return dockerOutput(
+    [...run, '--', image, ...TAKE_KEYS, ...swarmProgram(), ...args],
+    `${keys}\n`,
+    (code, errors) =>
+      new SwarmError(
+        code === BACKUP_FAILURES.unlisted.exitCode ? Code.DATA_LOSS : Code.FAILED_PRECONDITION,
+        DOCKER_FAILURES.includes(code)
+          ? `docker cannot run ${image} (${oneLine(errors).slice(-300)}): let this machine pull it, or correct SWARMKIT_IMAGE in ${name}`
+          : swarmFailure(code, errors, name),
+      ),
   );
 }

@@ -19,6 +19,7 @@ import {
   PROGRAM_NAME,
   putSwarmRepository,
 } from '../../features/backups/model/index.js';
+import { ownScript } from '../../features/backups/model/dump-programs.js';
 import { pipeIn } from '../../features/backups/model/pipe.js';
 import { judgeEntry } from '../../features/users/manager/index.js';
 import { recordName } from '../../features/users/manager/records.js';
@@ -107,7 +108,7 @@ test("a user's job neither dumps nor loads once the service is privileged, which
   await put('deploy', server());
   await put('deploy', job(COMMANDS, ['BACKUP_AUTHOR=admin']));
   await put('deploy', job(COMMANDS));
-  expect(pipeIn(nextRun())).toMatchObject({ script: 'id', specVersions: [0n] });
+  expect(pipeIn(nextRun())).toMatchObject({ script: ownScript('id'), specVersions: [0n] });
   await put('admin', server(PRIVILEGED));
   expect(pipeIn(nextRun())).toBeUndefined();
   expect(containerOfSpec(nextRun())?.env.join()).toMatch(/BACKUP_REFUSAL=user deploy .*capability_add/);
@@ -139,7 +140,7 @@ test('the backups of a removed user go on, and gain no rights', async () => {
   await put('deploy', published);
   await put('deploy', job(COMMANDS));
   await world.swarm.store.update((tx) => removeResource(tx, recordName('deploy')));
-  expect(pipeIn(nextRun())?.script).toBe('id');
+  expect(pipeIn(nextRun())?.script).toBe(ownScript('id'));
   await put('admin', server(PRIVILEGED));
   expect(pipeIn(nextRun())).toBeUndefined();
 });

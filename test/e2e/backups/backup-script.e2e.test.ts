@@ -17,7 +17,7 @@ const LONG = { timeout: 240_000 };
 /** Runs the test's own lines around each call of restic. */
 const WRAPPER = `#!/bin/sh
 echo "$*" >>"$BACKUP_ROOT/calls"
-case " $* " in *" backup "*) . "$BACKUP_ROOT/hook" ;; esac
+case " $* " in *" backup "*) . "$BACKUP_ROOT/hook" ;; *" dump "*) . "$BACKUP_ROOT/dump-hook" ;; esac
 exec ${RESTIC} "$@"
 `;
 
@@ -69,7 +69,8 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
 
   beforeEach(async () => {
     await rm(path, { recursive: true, force: true });
-    await Promise.all([put('run/secrets/restic.env', SECRET), put('hook', ''), put('data/file', 'one')]);
+    await Promise.all([put('run/secrets/restic.env', SECRET), put('hook', ''), put('dump-hook', '')]);
+    await put('data/file', 'one');
   });
 
   it.each<[string, string | Buffer, string]>([
@@ -261,6 +262,46 @@ page[:] = b"two"; subprocess.run(sys.argv[1:], check=True); page[:] = b"end"`;
         stdout: '',
         stderr: expect.stringContaining('stopped to keep 128 MiB'),
       });
+    });
+
+    it("gives a loader only the dump's bytes, although another run takes a lock meanwhile", LONG, async () => {
+      await script(['create']);
+      const dump = ['--tag=volume:shop_files', `--stdin-filename=${path}`, '--stdin-from-command', 'echo', 'rows'];
+      await script(['restic', 'backup', ...dump]);
+      const [target, id = ''] = [`${root}/restore${path}`, (await snapshots())[0]?.id];
+      const pipe = `${root}/dev/shm/swarmkit-backup`;
+      await Promise.all([target, pipe].map((folder) => rm(folder, { recursive: true, force: true })));
+      await mkdir(target, { recursive: true });
+      // The check holds an exclusive lock, and is frozen for longer than the dump needs to meet it.
+      await put(
+        'dump-hook',
+        `${RESTIC} check >/dev/null 2>&1 & check=$!
+        until [ -n "$(ls ${root}/mounted/repository/locks | grep -v tmp)" ]; do :; done; kill -STOP $check
+        (sleep 6; kill -CONT $check) >/dev/null 2>&1 &`,
+      );
+      const node = `until [ -p ${pipe}/data ]; do sleep 0.1; done; cat ${pipe}/data >${target}/loaded; printf ok >${pipe}/verdict`;
+      const args = ['sh', '-c', `(${node}) & "$@"`, 'sh', ...ENTRYPOINT, 'load', id, path];
+      expect(await script(args, { BACKUP_SERVED: 'yes' })).toMatchObject({ code: 0 });
+      expect(await readFile(`${target}/loaded`, 'utf8')).toBe('rows\n');
+      await rm(pipe, { recursive: true });
+    });
+
+    it('does not take a snapshot that cannot be read for one that is gone', LONG, async () => {
+      await script(['create']);
+      const store = (tags: string) => script(['restic', 'backup', '--host=shop', `--tag=${tags},run:1`, path]);
+      await store('instant,split,volume:shop_files');
+      const id = (await snapshots())[0]?.id ?? '';
+      await store('changes');
+      const file = `${root}/mounted/repository/snapshots/${id}`;
+      const content = await readFile(file);
+      await chmod(file, 0o600);
+      await writeFile(file, 'cut off');
+      const [listed, readable] = [await script(['snapshots']), await script(['snapshots', 'readable'])];
+      const expired = await script(['expire']);
+      await writeFile(file, content);
+      expect(await snapshots()).toMatchObject([{ id, state: 'complete' }]);
+      expect(listed).toMatchObject({ code: BACKUP_FAILURES.unlisted.exitCode, stdout: '' });
+      expect([readable.code, expired.code]).toEqual([0, 1]);
     });
 
     it('takes a renamed file for no addition, and restores holes under a lock', LONG, async () => {

@@ -39,6 +39,16 @@ it.each(Object.entries(OBSTACLES))('a restore keeps its download and waits: %s',
   expect([(await command.end()).code, swarm.found('shop_pg')]).toEqual([0, filesOf('ab')]);
 });
 
+it('a restore takes no snapshot for the newest while another cannot be read, and takes a named one', async () => {
+  const swarm = await RestoreSwarm.start();
+  swarm.hasUnreadable = true;
+  const refused = await swarm.run('data restore shop_pg --yes');
+  expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('name another with --snapshot')]);
+  expect((await swarm.succeed('data snapshots shop_pg')).out).toContain('ab');
+  await swarm.succeed('data restore shop_pg --snapshot ab --yes');
+  expect(swarm.found('shop_pg')).toEqual(filesOf('ab'));
+});
+
 it('a restore keeps its download while the node is down', async () => {
   const { swarm, command, clear } = await hindered(stopEngine);
   await swarm.lose(swarm.home);

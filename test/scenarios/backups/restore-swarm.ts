@@ -14,7 +14,7 @@ import {
 import { Code, NEVER, SwarmError } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { restores } from '../../../src/features/backups/manager/restore-records.js';
-import { lineageOf } from '../../../src/features/backups/model/index.js';
+import { BACKUP_FAILURES, lineageOf } from '../../../src/features/backups/model/index.js';
 import { scratchIn } from '../../../src/features/backups/model/pipe.js';
 import { DATA_LABEL, dataRecord, localVolumesOf } from '../../../src/features/data/model/index.js';
 import type { RpcChannel } from '../../../src/rpc/index.js';
@@ -66,6 +66,8 @@ export class RestoreSwarm {
   start: SimScript = { runMs: 500 };
   service: SimScript = {};
   backupMs = 500;
+  /** Whether the repository has one more snapshot, which restic cannot read. */
+  hasUnreadable = false;
   /** The tasks of the backup program that nodes have been given. */
   readonly jobs: Task[] = [];
   /** Whether the commands find a leader without the Restores service. */
@@ -213,6 +215,8 @@ export class RestoreSwarm {
     if (action === 'backup') return { runMs: this.backupMs };
     const files = () => machine().executor.localVolumes.volumes.get(volumes[0] ?? '')?.files ?? [];
     if (action === 'start') return { ...this.start, onExit: () => this.#writeInTrial(files()) };
+    if (action === 'snapshots' && id === 'all' && this.hasUnreadable)
+      return { runMs: 500, exitCode: BACKUP_FAILURES.unlisted.exitCode };
     if (action === 'snapshots') return { runMs: 500, logs: [this.#listing()] };
     if (action === undefined) {
       const seen = (volume: string) => ({ volume, node: machine().name, files: this.files(volume, machine()) });

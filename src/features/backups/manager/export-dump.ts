@@ -4,7 +4,7 @@ import { Handoff, HOUR_MS, newId, oneLine, refusal } from '../../../base/index.j
 import { openTask, type TunnelOpener } from '../../../rpc/index.js';
 import { whyNotComplete } from '../../jobs/model/single-run.js';
 import { jobNode } from '../../jobs/manager/leader-jobs.js';
-import { chooseSnapshot, lineageOf, SECRET_FILE, type Snapshot } from '../model/index.js';
+import { chooseSnapshot, lineageOf, SECRET_FILE, wantedFor, type Snapshot } from '../model/index.js';
 import { swarmFailure, swarmProgram } from '../model/swarm-series.js';
 import { pathInVolume, readPath, untilMark, type ReadOutput } from './export-files.js';
 import { withLeaderJob } from './leader-job.js';
@@ -28,7 +28,7 @@ export async function* exportDump(
   const { store, tunnels, random } = deps;
   const path = givenPath === undefined ? undefined : pathInVolume(givenPath);
   const { repository, settings: series } = store.view((tx) => sourceOf(tx, volume, given));
-  const all = await listSnapshots(repository, nodeId, deps, signal);
+  const all = await listSnapshots(repository, { nodeId, wanted: wantedFor(id) }, deps, signal);
   const { snapshot } = chooseSnapshot(all, {
     volume,
     series,

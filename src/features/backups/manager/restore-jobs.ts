@@ -19,7 +19,7 @@ import type { WriteTransaction } from '../../../store/index.js';
 import type { Replacer } from '../../data/manager/index.js';
 import { createJob } from '../../jobs/manager/leader-jobs.js';
 import { logOf } from '../../jobs/model/single-run.js';
-import { parseSnapshots, serviceNameFor, type Snapshot } from '../model/index.js';
+import { parseSnapshots, serviceNameFor, type Snapshot, type WantedSnapshots } from '../model/index.js';
 import type { JudgeEntry } from '../model/job-author.js';
 import { notesIn, scratchIn } from '../model/pipe.js';
 import { failureOf } from '../model/reading-jobs.js';
@@ -64,14 +64,15 @@ export async function notesOf(task: Task, { connectLogs }: RestoreDeps, signal: 
   }
 }
 
-/** Runs a job that lists all snapshots of volumes. If the leader is lost meanwhile, the next leader removes the job. */
+/** Runs a job that lists the snapshots of volumes. If the leader is lost meanwhile, the next leader removes the job. */
 export function listSnapshots(
   repository: TaskSpec,
-  nodeId: string,
+  { nodeId, wanted }: { readonly nodeId: string; readonly wanted: WantedSnapshots },
   deps: RestoreDeps,
   signal: AbortSignal,
 ): Promise<readonly Snapshot[]> {
-  const job = { name: 'swarmctl-snapshots', task: resticTask({ task: repository }, { kind: 'snapshots' }), nodeId };
+  const task = resticTask({ task: repository }, { kind: 'snapshots', wanted });
+  const job = { name: 'swarmctl-snapshots', task, nodeId };
   const read = async (ended: Task): Promise<readonly Snapshot[]> => {
     if (isComplete(ended)) return parseSnapshots(await logOf(deps.connectLogs(), ended.id, LogStream.STDOUT, signal));
     const { reason, lines } = await explain(ended, deps, signal);

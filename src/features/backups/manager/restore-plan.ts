@@ -31,6 +31,7 @@ import {
   seriesInStack,
   snapshotsOf,
   volumeMountsOf,
+  wantedFor,
   type Snapshot,
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
@@ -341,7 +342,8 @@ export class RestorePlanner {
       networks: repository.networks,
     };
     const known = this.#listings.find((listing) => isDeepStrictEqual(listing.key, key));
-    const snapshots = known?.snapshots ?? (await listSnapshots(repository, nodeId, this.deps, this.signal));
+    const wanted = wantedFor(this.request.snapshot);
+    const snapshots = known?.snapshots ?? (await listSnapshots(repository, { nodeId, wanted }, this.deps, this.signal));
     this.#listings.push({ key, snapshots });
     return snapshots;
   }

@@ -89,7 +89,7 @@ export class RestoreServer implements Component {
   async #list({ volume, nodeId, repository }: ListSnapshotsRequest, signal: AbortSignal) {
     const { store } = this.#deps;
     const source = store.view((tx) => sourceOf(tx, volume, repository));
-    const all = await listSnapshots(source.repository, nodeId, this.#deps, signal);
+    const all = await listSnapshots(source.repository, { nodeId, wanted: 'readable' }, this.#deps, signal);
     const snapshots = volume === '' ? all : snapshotsOf(all, volume, source.settings);
     const note = volume !== '' && snapshots.length === 0 ? noSnapshots(volume, all) : '';
     const listed = new Set([volume, ...snapshots.map((snapshot) => snapshot.volume)]);

@@ -42,7 +42,8 @@ export async function storeState(
 ): Promise<BackUpSwarmResponse> {
   const { store, random, clusterId } = deps;
   const writer = store.view(lineageOf).at(-1) ?? clusterId;
-  const stored = swarmSnapshots(await session(['list']), clusterId).filter((snapshot) => snapshot.writer === writer);
+  const listing = await session(['list', 'readable']);
+  const stored = swarmSnapshots(listing, clusterId).filter((snapshot) => snapshot.writer === writer);
   const sealing = { secret: backupSecret(backupKey, 'the key of the backup'), cost: KEY_COST };
   const file = swarmFileName(clusterId);
   await session(

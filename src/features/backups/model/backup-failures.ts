@@ -145,6 +145,11 @@ export const BACKUP_FAILURES = {
     why: 'the database does not start on the restored files',
     remedy: 'fix what its error names, or choose another snapshot; to restore these files anyway, add --skip-start',
   },
+  unlisted: {
+    exitCode: 99,
+    why: 'a snapshot cannot be read, and it may be the newest',
+    remedy: 'try again, or name another with --snapshot; if it stays so, run restic check',
+  },
 } as const satisfies Readonly<Record<string, BackupFailure>>;
 
 /** The failure that the task's exit code stands for. Undefined if that is none of the script's codes. */

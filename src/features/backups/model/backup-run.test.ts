@@ -20,6 +20,7 @@ import { PullLogins } from '../../logins/model/pull-logins.js';
 import { labelProblem } from '../../users/manager/label-rules.js';
 import { declaredPart, taskOfRun } from './backup-run.js';
 import { serverOf } from './database-server.js';
+import { ownScript } from './dump-programs.js';
 import { jobEnvironment, PROGRAM_NAME } from './job-settings.js';
 import { BACKUP_PIPE_LABEL } from './labels.js';
 import { pipeIn, scratchIn } from './pipe.js';
@@ -111,7 +112,7 @@ it('lets the role deploy run no command in the container of another stack', () =
   const commands = { dump: 'echo "{{a}} 100%"', load: 'cat' };
   expect(pipeIn(taskOfRun(swarmWith(database()), job(commands)))).toMatchObject({
     server: { value: 'db' },
-    script: commands.dump,
+    script: ownScript(commands.dump),
   });
   expect(pipeIn(taskOfRun(swarmWith(database('bank')), job(commands)))?.server.value).toBe('');
   expect(labelProblem({ [BACKUP_PIPE_LABEL]: 'dump' })).toContain('admin');

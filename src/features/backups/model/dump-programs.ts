@@ -1,7 +1,7 @@
 // The shell script for each known database, and how it gets its arguments.
 import { shellQuoted } from '../../../base/index.js';
 import { databaseNamed, type Database } from '../../data/model/index.js';
-import { MONGO_SH, MYSQL_SH, POSTGRES_SH, REDIS_SH } from './scripts.gen.js';
+import { MONGO_SH, MYSQL_SH, OWN_COMMAND_SH, POSTGRES_SH, REDIS_SH } from './scripts.gen.js';
 import type { DumpKind } from './snapshots.js';
 
 /** The built-in script that dumps, loads and checks one kind of database. */
@@ -22,8 +22,8 @@ export const DUMP_PROGRAMS: readonly DumpProgram[] = [
 ];
 
 /**
- * The text of the database's script for one action. The arguments are built in with `set --`, because earlier nodes
- * pass no arguments, and because every user of a node can read the arguments of a process.
+ * The text of the database's script for one action. The arguments are built in with `set --`, because every user of a
+ * node can read the arguments of a process.
  * @param settings the database's port, password and so on, from `serverSettings`.
  */
 export function scriptOf(
@@ -31,5 +31,14 @@ export function scriptOf(
   action: 'dump' | 'ready' | 'load' | 'is_started' | 'check',
   settings: readonly string[],
 ): string {
-  return `set -- ${[action, ...settings].map(shellQuoted).join(' ')}\n${script}`;
+  return withArguments(script, [action, ...settings]);
+}
+
+/** The script that runs the user's own dump or load command. */
+export function ownScript(command: string): string {
+  return withArguments(OWN_COMMAND_SH, [command]);
+}
+
+function withArguments(script: string, args: readonly string[]): string {
+  return `set -- ${args.map(shellQuoted).join(' ')}\n${script}`;
 }

@@ -15,14 +15,14 @@ import { listOf, refusal } from '../../../base/index.js';
 import { AUTOMATIC_VARIABLE } from './background-jobs.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { scratchProgram, scratchServer, type DatabaseServer } from './database-server.js';
-import { DUMP_PROGRAMS, scriptOf } from './dump-programs.js';
+import { DUMP_PROGRAMS, ownScript, scriptOf } from './dump-programs.js';
 import { jobEnvironment, PAUSE_DEFAULT_MS, type RunSettings } from './job-settings.js';
 import { BACKUP_LOAD_LABEL, BACKUP_PAUSE_LABEL } from './labels.js';
 import { pipeParts, SCRATCH_FILES } from './pipe.js';
 import { NO_PRUNE_VARIABLE } from './pruning.js';
 import { ENTRYPOINT, RESTORE_ROOT } from './script.js';
 import { serverSettings } from './server-settings.js';
-import { shortId, type Snapshot } from './snapshots.js';
+import { shortId, type Snapshot, type WantedSnapshots } from './snapshots.js';
 
 /** A restic repository, described by how a task gets access to it. */
 export interface Repository {
@@ -98,7 +98,8 @@ export type ResticAction =
   | Backup
   | Fill
   | Start
-  | { readonly kind: 'snapshots' | 'prune' | 'unlock' }
+  | { readonly kind: 'snapshots'; readonly wanted?: WantedSnapshots }
+  | { readonly kind: 'prune' | 'unlock' }
   | { readonly kind: 'check'; readonly share: string };
 
 /** What an action adds to the repository's task. */
@@ -153,6 +154,7 @@ function partsOf(action: ResticAction): Parts {
     case 'start':
       return startParts(action);
     case 'snapshots':
+      return { args: ['snapshots', action.wanted ?? 'all'] };
     case 'prune':
     case 'unlock':
       return { args: [action.kind] };
@@ -171,7 +173,8 @@ function backupParts(backup: Backup): Parts {
     mount: { ...mount, source: volume, target: path, readonly: true },
   };
   if (swarm === undefined) return stored;
-  const script = settings.dump ?? (server?.program && scriptOf(server.program, 'dump', settingsIn(server)));
+  const builtIn = server?.program && scriptOf(server.program, 'dump', settingsIn(server));
+  const script = settings.dump === undefined ? builtIn : ownScript(settings.dump);
   const kind = settings.dump === undefined ? server?.program?.kind : 'custom';
   const obstacle = pauseObstacle(backup);
   const env = {
@@ -244,7 +247,7 @@ function loadPipe({ snapshot, mount, server, load, refusal: refused }: Fill): Ba
     );
   }
   const settings = settingsIn(server);
-  const script = loader === undefined ? load : scriptOf(loader, 'load', settings);
+  const script = loader === undefined ? load && ownScript(load) : scriptOf(loader, 'load', settings);
   if (script === undefined) throw refusal(`${fact}: give the volume the label ${BACKUP_LOAD_LABEL}, and deploy`);
   return create(BackupPipeSchema, {
     server: { case: 'scratch', value: scratchServer(server, mount, loader) },

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
 
 import { BACKUP_FAILURES, PARTIAL_SUFFIX } from './backup-failures.js';
-import { scriptOf } from './dump-programs.js';
+import { ownScript, scriptOf } from './dump-programs.js';
 import { SECRET_FILE } from './job-settings.js';
 import { NO_SERVER, PIPE_DIRECTORY, SERVED_VARIABLE } from './pipe.js';
 import { RESTORE_ROOT } from './script.js';
@@ -38,6 +38,16 @@ it.each<[string | string[], string]>([
   const script = scriptOf(printer, 'dump', serverSettings({ args }));
   expect(execFileSync('sh', ['-c', script], { cwd, env, encoding: 'utf8' })).toBe(settings);
   expect([readdirSync(cwd), readFileSync(`${cwd}/a.conf`, 'utf8')]).toEqual([['a.conf'], 'kept\n']);
+});
+
+it.each([['sh'], ['bash', '--posix']])('notices under %s that the producer of a pipe has failed', (shell, ...flags) => {
+  const run = (script: string) => spawnSync(shell, [...flags, '-c', script], { encoding: 'utf8' });
+  const piped = (producer: string, consumer: string) =>
+    run(scriptOf({ script: `${BEGINNING}piped '${producer}' '${consumer}'` }, 'load', []));
+  expect(piped('echo rows', 'cat')).toMatchObject({ status: 0, stdout: 'rows\n' });
+  expect([piped('echo half; exit 3', 'cat').status, piped('echo rows', 'cat; false').status]).toEqual([1, 1]);
+  expect(run(ownScript(`echo "it's" | cat`))).toMatchObject({ status: 0, stdout: "it's\n" });
+  expect(run(ownScript('(echo half; exit 3) | cat')).status).toBe(3);
 });
 
 it("reports the storage's refusal without restic's message about being stopped", () => {

@@ -97,6 +97,14 @@ export interface ChosenSnapshot {
   readonly alternative?: Snapshot | undefined;
 }
 
+/** Whether a listing fails at a snapshot that cannot be read (`all`), or leaves it out. */
+export type WantedSnapshots = 'all' | 'readable';
+
+/** The listing for a choice by this id. Only a list of all snapshots tells which is the newest, or that there is none. */
+export function wantedFor(id: string | undefined): WantedSnapshots {
+  return id === undefined || id === 'latest' ? 'all' : 'readable';
+}
+
 /** One entry in the output of `restic snapshots --json`. */
 interface ResticSnapshot {
   readonly id: string;

@@ -1,5 +1,5 @@
 // How the swarm's state and its built images are named, framed and listed in the repository.
-import { readJson } from '../../../base/index.js';
+import { Code, readJson, SwarmError } from '../../../base/index.js';
 import { BACKUP_FAILURES } from './backup-failures.js';
 import { entrypointWith } from './script.js';
 import { SWARM_SH } from './scripts.gen.js';
@@ -49,7 +49,9 @@ export function swarmFileName(clusterId: string, image?: string): string {
 export function swarmSnapshots(listing: string, clusterId: string): readonly SwarmSnapshot[] {
   type Listed = { readonly id: string; readonly time: string; readonly paths?: string[]; readonly tags?: string[] };
   const imageStart = `/${swarmFileName(clusterId, '')}`;
-  return ((readJson(listing) ?? []) as readonly Listed[])
+  const listed = readJson(listing);
+  if (!Array.isArray(listed)) throw new SwarmError(Code.DATA_LOSS, 'the list of snapshots is incomplete: try again');
+  return (listed as readonly Listed[])
     .flatMap(({ id, time, paths: [path = ''] = [], tags: [writer = ''] = [] }) => {
       const image = path.startsWith(imageStart) ? decodeURIComponent(path.slice(imageStart.length)) : undefined;
       const isOwn = image !== undefined || path === `/${swarmFileName(clusterId)}`;

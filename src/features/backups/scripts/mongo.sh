@@ -39,8 +39,7 @@ dump() {
   member=$(tool mongoexport --db local --collection system.replset 2>/dev/null | grep -o '"host":"[^"]*' | cut -d '"' -f 4)
   # With several members, each would become a set of its own.
   case $member in ''|*[!]A-Za-z0-9_.:[-]*) tool mongodump --archive; exit ;; esac
-  { failed=$({ { tool mongodump --archive || echo dump >&5; } | with_member "$member" >&4 || echo copy; } 5>&1); } 4>&1
-  [ -z "$failed" ]
+  piped 'tool mongodump --archive' 'with_member "$member"'
 }
 
 answers() { tool mongodump --db admin --collection none --archive </dev/null; }

@@ -76,6 +76,15 @@ lock_root() {
 }
 
 # The accounts that the variables name keep their passwords, and get their privileges from the dump.
+with_kept_accounts() {
+  echo "$locking"
+  echo "CREATE TEMPORARY TABLE mysql.kept AS SELECT * FROM $accounts
+    WHERE User IN ('healthcheck', 'root', x'$(printf %s "${own:-root}" | hex)');"
+  cat || return
+  echo "UPDATE $accounts a JOIN mysql.kept k ON BINARY a.User = BINARY k.User AND BINARY a.Host = BINARY k.Host SET $password;"
+  echo "INSERT IGNORE INTO $accounts SELECT * FROM mysql.kept;"
+}
+
 load() {
   [ "$user" = root ] || { forgivingly; exit; }
   sql --execute 'SET GLOBAL log_bin_trust_function_creators = ON; SET GLOBAL event_scheduler = OFF' 2>/dev/null
@@ -89,14 +98,7 @@ load() {
   fi
   locking=''
   [ -z "$SWARMKIT_LOCKS_ROOT" ] || locking=$(lock_root) || exit
-  {
-    echo "$locking"
-    echo "CREATE TEMPORARY TABLE mysql.kept AS SELECT * FROM $accounts
-      WHERE User IN ('healthcheck', 'root', x'$(printf %s "${own:-root}" | hex)');"
-    cat
-    echo "UPDATE $accounts a JOIN mysql.kept k ON BINARY a.User = BINARY k.User AND BINARY a.Host = BINARY k.Host SET $password;"
-    echo "INSERT IGNORE INTO $accounts SELECT * FROM mysql.kept;"
-  } | forgivingly || exit
+  piped with_kept_accounts forgivingly || exit
   echo "note: the accounts in the service's variables have the passwords given there, and others have those of the backup" >&2
 }
 

@@ -102,7 +102,7 @@ without_own_role() {
         "ALTER ROLE $role WITH "*|"ALTER ROLE \"$role\" WITH "*)
           [ -n "$PGPASSWORD" ] || break
           [ "$role" != "$PGUSER" ] || continue 2
-          line=$(printf %s "$line" | sed "s/ PASSWORD '[^']*'//") ;;
+          line=$(printf %s "$line" | sed "s/ PASSWORD '[^']*'//") || return ;;
       esac
     done
     case $line in "CREATE TABLESPACE "*" LOCATION '/"*) create_location "$line" 2>/dev/null ;; esac
@@ -140,14 +140,15 @@ END {
   if (count > 20) print "warning: " count - 20 " more such statements have failed"
 }'
 
+forgivingly() {
+  command -v awk >/dev/null || { strictly; return; }
+  { sql --echo-errors --set VERBOSITY=terse --output /dev/null --file - 2>&1; echo "psql ended with code $?"; } |
+    awk "$judge" >&2
+}
+
 load() {
   prepare || exit
-  if command -v awk >/dev/null; then
-    without_own_role | { sql --echo-errors --set VERBOSITY=terse --output /dev/null --file - 2>&1; echo "psql ended with code $?"; } |
-      awk "$judge" >&2 || exit
-  else
-    without_own_role | strictly || exit
-  fi
+  piped without_own_role forgivingly || exit
   finish || exit
   [ -z "$PGPASSWORD" ] || echo "note: the roles in the service's variables have the passwords given there, and others have those of the backup" >&2
 }

@@ -24,14 +24,18 @@ esac
 [ "$answer" = PONG ] || { echo "$answer" >&2; exit 1; }
 config() { ask config get "$1" | sed -n 2p; }
 
+# Leaves the answer that has ended the wait in `info`.
+await_saves() {
+  while info=$(ask info persistence) || exit; echo "$info" | grep -Eq '^(rdb_bgsave|aof_rewrite)_in_progress:1'; do sleep 1; done
+}
+
 dump() {
   [ -n "$(config dbfilename)" ] || { echo 'the server does not answer CONFIG GET, which a load needs' >&2; exit 1; }
   if "$client" --help 2>&1 | grep -A 1 -e '--rdb <' | grep -q stdout; then ask --rdb -; exit; fi
-  is_saving() { ask info persistence | grep -Eq '^(rdb_bgsave|aof_rewrite)_in_progress:1'; }
-  while is_saving; do sleep 1; done
+  await_saves
   ask bgsave | grep started >&2 || exit
-  while is_saving; do sleep 1; done
-  ask info persistence | grep -q ^rdb_last_bgsave_status:ok && cat "$(config dir)/$(config dbfilename)"
+  await_saves
+  echo "$info" | grep -q ^rdb_last_bgsave_status:ok && cat "$(config dir)/$(config dbfilename)"
 }
 
 ready() { true; }
@@ -40,7 +44,8 @@ is_started() { true; }
 
 load() {
   file=$(config dbfilename) log=$(config appendfilename) logs=$(config appenddirname) appends=$(config appendonly)
-  [ -n "$file" ] && cd "$(config dir)" || { echo 'the server does not answer CONFIG GET' >&2; exit 1; }
+  directory=$(config dir)
+  [ -n "$file" ] && [ -n "$appends" ] && [ -n "$directory" ] && cd "$directory" || { echo 'the server does not answer CONFIG GET' >&2; exit 1; }
   [ "$(ask config set save '')$(ask config set appendonly no)" = OKOK ] || exit
   [ -n "$log" ] || log=appendonly.aof
   [ -z "$logs" ] || rm -rf "./$logs"

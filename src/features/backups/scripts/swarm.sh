@@ -1,5 +1,5 @@
 # Stores and fetches the swarm's state and images, in a container with restic and BusyBox.
-# Arguments: open | list | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH | offer MARK FUNCTION ARGUMENTS...
+# Arguments: open | list [readable] | store FILE TAG | expire ARGUMENTS_OF_RESTIC... | fetch ID PATH | offer MARK FUNCTION ARGUMENTS...
 
 . ./parts/basics.sh
 . ./parts/secret.sh
@@ -9,10 +9,7 @@
 # stream that is cut off leaves no snapshot. `expire` waits for no lock: the next backup makes up for it.
 open() { check_mounted; create; }
 
-list() {
-  is_there || fail noRepository
-  run restic --no-lock snapshots --json --host swarm.state || fail unreachable
-}
+list() { print_snapshots "${1:-all}" --host swarm.state; }
 
 store() {
   frames='exec <&3; while read -r size; do [ "$size" = 0 ] && exit; dd bs="$size" count=1 iflag=fullblock 2>/dev/null; done; exit 1'
@@ -26,7 +23,7 @@ expire() {
   case $? in 0) ;; 11) run restic unlock ;; *) fail notExpired ;; esac
 }
 
-fetch() { run restic --no-lock dump "$1" "$2" || fail unreachable; }
+fetch() { run restic --quiet --no-lock dump "$1" "$2" || fail unreachable; }
 
 # The first line of the list is the snapshot, and the second is the entry itself.
 type_of() {

@@ -1,6 +1,6 @@
 # Backs up and restores a volume, in a container with restic and BusyBox.
-# Arguments: backup | snapshots | restore ID PATH KIB [CHANGES] | reset ID PATH KIB [CHANGES] | load ID PATH KIB |
-# start | check SHARE | prune | unlock
+# Arguments: backup | snapshots [readable] | restore ID PATH KIB [CHANGES] | reset ID PATH KIB [CHANGES] |
+# load ID PATH KIB | start | check SHARE | prune | unlock
 
 host=$BACKUP_HOST${BACKUP_SWARM:+@$BACKUP_SWARM} path=$BACKUP_PATH volume=$BACKUP_VOLUME
 keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND

@@ -22,6 +22,12 @@ setting() {
   done
 }
 
+# piped PRODUCER CONSUMER joins two commands by a pipe, and fails if either does. Not every shell has pipefail.
+piped() {
+  { failed=$({ { (eval "$1") || echo producer >&5; } | (eval "$2") >&6 || echo consumer; } 5>&1); } 6>&1
+  [ -z "$failed" ]
+}
+
 # Ends a check well. The argument says why it has made no write.
 passed() {
   if [ -n "$1" ]; then rest="but no write was tried: $1"; else rest='and accepts a query and a write'; fi

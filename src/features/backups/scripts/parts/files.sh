@@ -54,11 +54,11 @@ find_parent() {
   parent=$(sed -n 's/.*"id":"\([0-9a-f]*\)".*/--parent=\1/p' "$work/parent")
 }
 
-# False if files have changed, or could not be read. The arguments are flags of restic.
+# False if files have changed, or could not be read. The arguments are flags of restic. A listing fails at each file that
+# vanishes, so `cat` tells whether it was written: a file that it lacks would be left out as an addition.
 one_pass() {
-  folders >"$work/folders"
-  listing >"$work/before"
-  [ "$passes" != 1 ] || cp "$work/before" "$work/first"
+  folders | cat >"$work/folders" && listing | cat >"$work/before" || fail notStored
+  [ "$passes" != 1 ] || cp "$work/before" "$work/first" || fail notStored
   run sync -f "$path"
   run sleep "$passes"
   pass=pass:$(cat /proc/sys/kernel/random/uuid) unread=''
@@ -66,7 +66,7 @@ one_pass() {
   case $? in 0) ;; 3) unread=yes ;; *) fail notStored ;; esac
   await_partners
   [ -z "$unread" ] || return 1
-  listing >"$work/after"
+  listing | cat >"$work/after" || fail notStored
   strict=$(files -path "$(printf '*\n*')" -print | head -c 1)
   : >"$work/whole"
   awk -v whole="$work/whole" -v strict="$strict" "$compare" "$work/first" "$work/before" "$work/after" >"$work/changes" ||

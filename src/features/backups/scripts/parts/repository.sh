@@ -4,6 +4,9 @@ open_seconds=90
 # Minutes to wait for the locks of other runs. The job's deadline usually ends the wait sooner.
 lock_minutes_max=720
 
+# Attempts to list the snapshots until none is missing.
+listings_max=3
+
 # Answers of storage that restic repeats its request for. Sources: Amazon S3, MinIO, rest-server.
 no_bucket='bucket does not exist|NoSuchBucket'
 refused='Access ?Denied|Access ?Key ?Id|signature|40[13] (Unauthorized|Forbidden)|response \(40[13]\)'
@@ -75,6 +78,31 @@ locked() {
   return "$code"
 }
 
+# Writes restic's list of snapshots to `snapshots`. Returns 1 if that lacks one, and 2 if there is no list: restic
+# itself succeeds in both cases. A snapshot is also missing if another run replaces it meanwhile, so this tries again.
+# The arguments are flags of restic.
+read_snapshots() {
+  for _ in $(seq $listings_max); do
+    run restic --quiet --no-lock snapshots --json "$@" >"$work/snapshots" 2>"$work/said"
+    code=$?
+    cat "$work/said" >&2
+    [ $code = 0 ] && [ "$(tail -c 2 "$work/snapshots")" = ']' ] && ! grep -q 'could not load snapshots' "$work/said" ||
+      return 2
+    grep -q '^Ignoring "' "$work/said" || return 0
+  done
+  return 1
+}
+
+# print_snapshots all|readable [FLAGS] fails at a snapshot that cannot be read, or leaves that one out.
+print_snapshots() {
+  wanted=$1
+  shift
+  is_there || fail noRepository
+  read_snapshots "$@"
+  case $? in 0) ;; 1) [ "$wanted" = readable ] || fail unlisted ;; *) fail unreachable ;; esac
+  cat "$work/snapshots"
+}
+
 # Runs under the host name of a dead task. restic removes a lock of its own host if no process has the lock's process
 # id. A thread of the first restic may have that id by chance, but none of the second.
 unlock() {
@@ -82,7 +110,7 @@ unlock() {
   run timeout $open_seconds restic unlock && run timeout $open_seconds restic unlock || fail unreachable
 }
 
-# An older restic would fail only on the day of the restore.
+# A restic before 0.18 would fail only on the day of the restore.
 main() {
   restic restore --help | grep -q exclude-xattr || fail image
   read_secret "$root/run/secrets/restic.env"

@@ -1,17 +1,14 @@
 # Seconds that a restore waits for its lock.
 lock_seconds=60
 
-# A lock keeps the next backup from pruning what a restore reads. It does without if it gets none: the keys may only
-# read, or the node that was lost has left an exclusive one. A database starts only in an empty directory, so the volume
-# of a load gets its mark only when that fails.
-snapshots() {
-  is_there || fail noRepository
-  run restic --no-lock snapshots --json || fail unreachable
-}
+snapshots() { print_snapshots "${1:-all}"; }
 
+# A lock keeps the next backup from pruning what a restore reads. It does without if it gets none: the keys may only
+# read, or the node that was lost has left an exclusive one.
 begin_filling() {
   target=$root/restore$1
-  [ -n "$is_reset" ] || [ -z "$(ls -A "$target")" ] || fail occupied
+  entries=$(ls -A "$target") || fail notRestored
+  [ -n "$is_reset" ] || [ -z "$entries" ] || fail occupied
   is_filling=yes
   guard_space "${2:-0}"
   is_there || fail noRepository
@@ -55,12 +52,14 @@ start() {
   [ ! -e "$pipe/notes" ] || cat "$pipe/notes"
 }
 
+# A database starts only in an empty directory, so the volume gets its mark only when the load fails. Without --quiet,
+# restic would print its wait for a lock into the dump.
 load() {
   [ -n "$BACKUP_SERVED" ] || fail oldNode
   begin_filling "$2" "$3"
   trap '[ -z "$(ls -A "$target")" ] || touch "$target/.swarmkit-restoring"' EXIT
   mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored
-  sh -c 'exec restic "$@" >"$0/data"' "$pipe" "$lock" dump "$1" "$2" & child=$!
+  sh -c 'exec restic --quiet "$@" >"$0/data"' "$pipe" "$lock" dump "$1" "$2" & child=$!
   while kill -0 $child 2>/dev/null && [ ! -e "$pipe/verdict" ]; do sleep 0.1; done
   [ "$(cat "$pipe/verdict" 2>/dev/null || echo ok)" = ok ] || { kill $child; fail notLoaded "$(cat "$pipe/verdict")"; }
   wait $child || fail notRestored
