@@ -128,9 +128,9 @@ requires({ dockerd: true, restic: true })('the script of backup jobs, under Busy
     await failsWith('empty');
     await put('data/pgdata/postmaster.pid', '1');
     expect(await failsWith('database')).toContain('pgdata/postmaster.pid');
-    await failsWith('oldNode', ['backup'], { BACKUP_KIND: 'postgres' });
+    await failsWith('stockNode', ['backup'], { BACKUP_KIND: 'postgres' });
     await failsWith('mixed', ['backup'], { BACKUP_KIND: 'postgres', BACKUP_DIRECTORY: '/pgdata' });
-    await failsWith('oldNode', ['load', 'ID', path]);
+    await failsWith('stockNode', ['load', 'ID', path]);
     await mkdir(`${root}/restore${path}`, { recursive: true });
     expect(await failsWith('noRoom', ['restore', 'ID', path, `${2 ** 40}`])).toMatch(
       /needs 1073741824 MiB, and \d+ MiB/,

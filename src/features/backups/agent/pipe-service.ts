@@ -110,7 +110,7 @@ async function load({ job, taskId, pipe }: PipeEnds, scratch: ScratchServer, sig
   await scratch.use(async (container, running) => {
     const { source, sink, bytes } = await pipeScripts(
       fromRestic,
-      { container, script: pipe.script, env: ['SWARMKIT_NOTES=yes'] },
+      { container, script: pipe.script },
       markOf(taskId),
       running,
     );

@@ -30,10 +30,7 @@ import { placeOf, settingsFor } from './restore-records.js';
 import { fillTask } from './restore-sources.js';
 import { isStarting, startTask } from './restore-starts.js';
 
-/**
- * Stored in place of the id of a job that starts later. A leader of an earlier release finds no job with this id, so it
- * never switches to a volume that has not been filled.
- */
+/** Stored in place of the id of a job that starts later. */
 export const PENDING_JOB = 'pending';
 
 /** How many characters of a volume's name go into the name of its job. A service's name has at most 63. */

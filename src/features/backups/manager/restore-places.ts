@@ -13,7 +13,8 @@ import {
   type RestoreRequest,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, compareTexts, listOf, refusal, SwarmError } from '../../../base/index.js';
-import { SINCE_0_11, CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isNodeLost, nodeName, servicesTiedTo, whatMovesWith, type Replacer } from '../../data/manager/index.js';
 import { fellowVolumes } from '../../data/model/fellow-volumes.js';
@@ -179,9 +180,9 @@ function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readon
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (trouble !== undefined) throw refusal(`node ${nodeName(tx, nodeId)} is ${trouble}: choose another with --to`);
-  if (plan.request.mode === RestoreMode.COPY || (node !== undefined && hasAbility(node, SINCE_0_11))) return nodeId;
+  if (plan.request.mode === RestoreMode.COPY || (node !== undefined && runsSwarmd(node))) return nodeId;
   throw refusal(
-    `node ${nodeName(tx, nodeId)} runs stock Docker: upgrade it, choose another with --to, or restore a copy with --as`,
+    `node ${nodeName(tx, nodeId)} runs stock Docker: choose another with --to, or restore a copy with --as`,
   );
 }
 
@@ -243,7 +244,7 @@ function bestNode(
     .map((node) => ({
       id: node.id,
       penalties: [
-        [SINCE_0_11, CONTAINERS_ABILITY].filter((ability) => !hasAbility(node, ability)).length,
+        Number(!runsSwarmd(node)) + Number(!hasAbility(node, CONTAINERS_ABILITY)),
         Number(fellowOn(tx, node.id, volumes, placed) !== undefined),
         obstaclesOn(tx, node.id, volumes).length,
         Number(fullNodeIds.has(node.id)),

@@ -17,7 +17,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { errorText, listOf } from '../../../base/index.js';
-import { hasAbility, SINCE_0_11 } from '../../../specs/abilities.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataRecord, scratchName } from '../../data/model/index.js';
 import { indexOfPacked, partsOf } from '../../data/model/sent-files.js';
@@ -59,7 +59,7 @@ export async function planSettings(
     const { nodeId, volume: neededBy } = placeOf(restored);
     const server = store.view((tx) => scratchServerService(tx, plan.request, restored, judgeEntry));
     const node = store.view((tx) => tx.get('node', nodeId));
-    if (server === undefined || node === undefined || !hasAbility(node, SINCE_0_11)) continue;
+    if (server === undefined || node === undefined || !runsSwarmd(node)) continue;
     for (const { volume, isReadable } of settingsVolumes(server)) {
       // A program that is no known database uses the restored volume itself, not a copy, because it may keep data
       // there. That is safe, because only a test starts such a program on restored files.

@@ -16,7 +16,6 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { serviceAsWriter } from '../../data/model/index.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
@@ -147,9 +146,7 @@ function startObstacle(tx: ReadTransaction, restored: RestoredVolume, access: Se
   const node = tx.get('node', placeOf(restored).nodeId);
   if (server === undefined) return 'no service writes to the volume';
   if (access.refusal !== undefined) return BACKUP_FAILURES.notAllowed.why;
-  if (!isQueried(restored, server)) {
-    return node && hasAbility(node, SINCE_0_13) ? undefined : `node ${restored.nodeName} runs an older swarmd`;
-  }
+  if (!isQueried(restored, server)) return undefined;
   const fitting = ['', fingerprintOf(server, server.service.spec?.task, node)];
   return fitting.includes(restored.snapshot?.fingerprint ?? '')
     ? undefined

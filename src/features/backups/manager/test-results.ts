@@ -32,7 +32,7 @@ const { NONE, FILES, DUMP } = BackupTestResult_Kind;
 const ERROR_LENGTH_MAX = 1_000;
 
 /** The failures that are about the node, and say nothing about the backup. */
-const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.oldNode];
+const INCONCLUSIVE: readonly unknown[] = [BACKUP_FAILURES.noRoom, BACKUP_FAILURES.stockNode];
 
 /** Whether the request takes the volume's latest backup from its usual repository, as a restore after a loss would. */
 export function takesOwnBackup({ snapshot, from, repository }: RestoreRequest): boolean {

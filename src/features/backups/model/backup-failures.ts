@@ -53,7 +53,7 @@ export const BACKUP_FAILURES = {
   database: {
     exitCode: 107,
     why: 'the volume holds the files of a running database, and a copy of them may not start',
-    remedy: `${ALLOW_PAUSE}; or, for a dump, upgrade all managers, and run the database as a service of the volume's stack; if its image is not the usual one, name its programs in ${COMMANDS}`,
+    remedy: `${ALLOW_PAUSE}; or, for a dump, run swarmd on all managers, and run the database as a service of the volume's stack; if its image is not the usual one, name its programs in ${COMMANDS}`,
   },
   halfRestored: {
     exitCode: 108,
@@ -100,10 +100,10 @@ export const BACKUP_FAILURES = {
     why: 'the storage refuses the keys',
     remedy: `correct them ${IN_SETTINGS}`,
   },
-  oldNode: {
+  stockNode: {
     exitCode: 117,
     why: 'the node runs stock Docker, which cannot connect restic with a database',
-    remedy: 'upgrade that node, or use another',
+    remedy: 'install swarmd on that node, or use another',
   },
   notDumped: {
     exitCode: 118,

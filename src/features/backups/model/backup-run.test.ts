@@ -91,7 +91,7 @@ function fill(kind: Snapshot['kind'], ...services: Service[]): TaskSpec {
   return resticTask({ task }, { kind: 'fill', snapshot, mount, server });
 }
 
-it("gives the run of an earlier release's job the current program, the swarm's id and the dump", () => {
+it("gives the run of a job with another script the current program, the swarm's id and the dump", () => {
   const task = taskOfRun(swarmWith(database()), job());
   expect(containerOfSpec(task)).toMatchObject({
     command: ENTRYPOINT,

@@ -13,12 +13,11 @@ export const RESTIC_IMAGE = 'restic/restic:0.18.1';
 /** The file name under which a task mounts the secret with the repository's address and keys. */
 export const SECRET_FILE = 'restic.env';
 
-/** The last word of a backup task's command, which is the script's `$0`. It identifies backup tasks of all releases. */
+/** The last word of a backup task's command, which is the script's `$0`. It identifies backup tasks. */
 export const PROGRAM_NAME = 'swarmkit-backup';
 
 /**
- * The variable that names a job's author: the user with the role `deploy` who has written the job. It is not a label,
- * because earlier managers refuse unknown labels from that role.
+ * The variable that names a job's author: the user with the role `deploy` who has written the job.
  */
 export const AUTHOR_VARIABLE = 'BACKUP_AUTHOR';
 
@@ -48,8 +47,7 @@ export const RETRY = { attempts: 1, delaySeconds: 10 };
 export const TURN_SECONDS = 20;
 
 /**
- * The settings that a backup job stores in its `BACKUP_` variables. Jobs of earlier releases have these variables too,
- * so their names never change.
+ * The settings that a backup job stores in its `BACKUP_` variables. Their names never change.
  */
 export interface RunSettings extends Series {
   readonly volume: string;
@@ -140,14 +138,14 @@ export function settingsOf({ spec }: Pick<Service, 'spec'>): RunSettings | undef
 }
 
 /**
- * The user with whose rights a job dumps and loads. Undefined for an admin's job, and for a job from an earlier
- * release, which recorded no author. Neither is limited to a user's rights.
+ * The user with whose rights a job dumps and loads. Undefined for an admin's job, and for any other that was
+ * stored without an author. Neither is limited to a user's rights.
  */
 export function authorOf(spec: ServiceSpec | undefined): string | undefined {
   return variableIn(containerOfSpec(spec?.task)?.env ?? [], AUTHOR_VARIABLE);
 }
 
-/** Whether the container runs the `backup` action of the backup script, of this or an earlier release. */
+/** Whether the container runs the `backup` action of the backup script, in any version of it. */
 export function runsBackup({ command, args }: ContainerSpec): boolean {
   return command.at(-1) === PROGRAM_NAME && args.join() === 'backup';
 }

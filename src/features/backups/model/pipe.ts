@@ -18,7 +18,7 @@ import { BACKUP_PIPE_LABEL } from './labels.js';
  */
 export const PIPE_VARIABLE = 'BACKUP_PIPE';
 
-/** The node sets this variable to tell the script that it will serve the pipe. Stock and older nodes do not. */
+/** The node sets this variable to tell the script that it will serve the pipe. Stock nodes do not. */
 export const SERVED_VARIABLE = 'BACKUP_SERVED';
 
 /** The node sets this variable if it will pause the volume's containers when the script asks. */

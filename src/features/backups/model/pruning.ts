@@ -9,7 +9,7 @@ import { hasOwnRepository, ownRepository } from './swarm-repository.js';
 
 /**
  * The variable that tells a run not to prune. It is not stored in the job, but added to each run by the leader. So runs
- * still prune under a leader of an earlier release, which does not prune by itself.
+ * still prune under a stock leader, which does not prune by itself.
  */
 export const NO_PRUNE_VARIABLE = 'BACKUP_NO_PRUNE';
 

@@ -49,7 +49,7 @@ export interface Backup extends ServerAccess {
   readonly mount: Mount;
   /**
    * The last id in the swarm's lineage. It is absent, like `server`, when a client builds the task of a stored job. The
-   * leader adds both for each run; only leaders of earlier releases run the stored task as it is.
+   * leader adds both for each run; the stored task never runs as it is.
    */
   readonly swarm?: string | undefined;
   /** Whether only containers of one node can write to the volume. */

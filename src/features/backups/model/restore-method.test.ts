@@ -46,7 +46,7 @@ it.each<[string, readonly string[], Partial<SnapshotSelector & RestoreTarget>, s
   ['the dump of the backup that is named', BOTH, { id: 'f1', method: 'dump' }, 'd1'],
   ['the last dump on request', [...BOTH, LATER_FILES], { method: 'dump' }, 'd1'],
   ['newer files before an older dump', [...BOTH, LATER_FILES], { fingerprint: 'other' }, 'f2'],
-  ['a dump of release 0.11.0', [OLD], {}, 'a0'],
+  ['a dump without the tag of a run', [OLD], {}, 'a0'],
 ])('takes %s', (_what, lines, more, id) => {
   expect(choose(lines, more).snapshot.id).toBe(id);
 });

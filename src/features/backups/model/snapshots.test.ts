@@ -66,7 +66,7 @@ describe('in a repository of several swarms', () => {
     ["production takes its own, not staging's later one", {}, '3f'],
     ['a restored swarm continues the series', { lineage: ['prod', 'new'] }, '3f'],
     ['a rehearsal prefers its own to what production took since', { lineage: ['prod', 'drill'] }, '2f'],
-    ['that of an earlier release serves if there is no other', { lineage: ['other'] }, '0f'],
+    ['one that names no swarm serves if there is no other', { lineage: ['other'] }, '0f'],
     ['another swarm is taken by name', { from: 'shop@st' }, '4f foreign'],
     ['another stack is taken by name', { from: 'copy' }, '5f foreign'],
     ['any is taken by its id', { id: '4' }, '4f foreign'],

@@ -6,8 +6,8 @@ import { usualName, type Lineage, type Series } from './series.js';
 
 /**
  * The tags of restic's snapshots. A tag that ends with a colon is followed by a value. A snapshot has the tag
- * `unfinished` until the job has seen that it is whole. Releases up to 0.11.0 restore the last `complete` snapshot by
- * itself, so a snapshot that needs a second one, or that might not fit its database, gets another tag.
+ * `unfinished` until the job has seen that it is whole. A `complete` snapshot can be restored by itself, so one that
+ * needs a second snapshot, or that might not fit its database, gets another tag.
  */
 export const TAGS = {
   unfinished: 'unfinished',
@@ -44,7 +44,7 @@ export interface Snapshot extends Series {
   readonly id: string;
   /** When the snapshot was begun, in UTC. */
   readonly time: string;
-  /** The lineage id of the swarm that took the snapshot. Empty if an earlier release took it. */
+  /** The lineage id of the swarm that took the snapshot. Empty if its host is only the name of a stack. */
   readonly swarm: string;
   /** The name that the volume had when the snapshot was taken. */
   readonly volume: string;
@@ -55,7 +55,7 @@ export interface Snapshot extends Series {
   readonly bytes: number;
   /** The least disk space that a restore needs. It can be below `bytes`, as with sparse files. */
   readonly roomBytes: number;
-  /** The id of the run, which the files and the dump of one backup share. Empty if an earlier release took them. */
+  /** The id of the run, which the files and the dump of one backup share. Empty if the tag is missing. */
   readonly run: string;
   /** The id of the second snapshot, with the files that changed during the backup. Empty if there is none. */
   readonly changesId: string;
@@ -157,8 +157,8 @@ export function snapshotsOf(all: readonly Snapshot[], volume: string, ofJob: Ser
 }
 
 /**
- * Whether the snapshot was taken by this swarm, or by a swarm from which this one was restored. Snapshots of earlier
- * releases name no swarm, and count too.
+ * Whether the snapshot was taken by this swarm, or by a swarm from which this one was restored. Snapshots that name
+ * no swarm count too.
  */
 export function isOfSwarm({ swarm }: Snapshot, lineage: Lineage): boolean {
   return swarm === '' || lineage.includes(swarm);

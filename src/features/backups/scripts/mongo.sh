@@ -55,7 +55,7 @@ ready() {
 
 # mongorestore stops at the first index that fails. Its early versions had not loaded all documents by then.
 lacks_only_indexes() {
-  [ -n "$SWARMKIT_NOTES" ] && command -v mongosh >/dev/null && grep -q 'Failed: [^ ]* error creating indexes' "$work/log" &&
+  command -v mongosh >/dev/null && grep -q 'Failed: [^ ]* error creating indexes' "$work/log" &&
     ! mongorestore --version | grep -Eq '^mongorestore version: (r|100\.[0-4]\.)'
 }
 

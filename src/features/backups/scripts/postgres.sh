@@ -112,8 +112,7 @@ without_own_role() {
   cat
 }
 
-# Reads what psql prints. It lists the failed statements that cost no rows, and fails at any other error. An earlier node
-# would not pass the list on, so there every error counts.
+# Reads what psql prints. It lists the failed statements that cost no rows, and fails at any other error.
 judge='
 function fail(text) { print text; failed = 1; exit 1 }
 function is_spare(statement) {
@@ -128,8 +127,7 @@ function is_spare(statement) {
 /^ERROR:/ { if (error != "") fail(database error); error = substr($0, 1, 200) }
 sub(/^STATEMENT: +/, "") {
   sub(/ PASSWORD .*/, "")
-  if (!is_spare($0) || error ~ /No space left|out of memory/ || ENVIRON["SWARMKIT_NOTES"] == "")
-    fail(database error " in: " substr($0, 1, 100))
+  if (!is_spare($0) || error ~ /No space left|out of memory/) fail(database error " in: " substr($0, 1, 100))
   if (++count <= 20) print "warning: " database "not restored: " substr($0, 1, 400) " " error
   error = ""
 }

@@ -17,7 +17,7 @@ keep=$BACKUP_KEEP changing=$BACKUP_CHANGING turn=$BACKUP_TURN kind=$BACKUP_KIND
 . ./parts/space.sh
 . ./parts/restore.sh
 
-# Fails only if it has stored neither. The dump comes last, so that it is the `latest` of restic and of earlier releases.
+# Fails only if it has stored neither. The dump comes last, so that it is restic's `latest`.
 store_files_and_dump() {
   try_files
   if store_dump; then

@@ -2,7 +2,7 @@
 # `changes`. They become a second snapshot, and the first keeps only the others. Together the two are one instant.
 changes=$root/.swarmkit-changes
 pipe=$root/dev/shm/swarmkit-backup
-no_pause=${BACKUP_NO_PAUSE:-the node or the leader runs stock Docker or an older swarmd}
+no_pause=${BACKUP_NO_PAUSE:-the node or the leader runs stock Docker}
 [ -z "$BACKUP_CAN_PAUSE" ] || no_pause=
 
 # Prints a pattern of restic for each path in the output of `restic ls` that the node has not listed as unchanged, and

@@ -8,7 +8,7 @@ await_verdict='until [ -e "$0/verdict" ]; do sleep 0.1; done; [ "$(cat "$0/verdi
 refuse_dump() {
   [ -z "$BACKUP_REFUSAL" ] || fail notAllowed "$BACKUP_REFUSAL"
   [ -z "$beside" ] || fail mixed "$beside; $no_pause"
-  [ -n "$BACKUP_SERVED" ] || fail oldNode
+  [ -n "$BACKUP_SERVED" ] || fail stockNode
   fail notDumped "$(cat "$pipe/verdict")"
 }
 

@@ -60,9 +60,9 @@ END {
   if (count > 20) print "warning: " count - 20 " more such statements have failed"
 }'
 
-# An earlier node would not pass the list on, so there every error counts. Error 1061 says that an index exists already.
+# Without awk, every error counts. Error 1061 says that an index exists already.
 forgivingly() {
-  [ -n "$SWARMKIT_NOTES" ] && command -v awk >/dev/null || { sql --binary-mode; return; }
+  command -v awk >/dev/null || { sql --binary-mode; return; }
   {
     errors=$({ LC_ALL=C sed -E "$with_fallbacks" && echo "SELECT 'swarmkit: loaded';"; } | tee /dev/fd/4 |
       sql --binary-mode --force --skip-reconnect 2>&1 | grep -aE '^(ERROR|[^ ]+:) ' | grep -av '^ERROR 1061 ' | head -n 10000)

@@ -43,7 +43,7 @@ reset() {
 
 # The node starts the service on the filled volumes, as it would for an empty dump.
 start() {
-  [ -n "$BACKUP_SERVED" ] || fail oldNode
+  [ -n "$BACKUP_SERVED" ] || fail stockNode
   target=$root/restore
   guard_space 0
   mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored
@@ -55,7 +55,7 @@ start() {
 # A database starts only in an empty directory, so the volume gets its mark only when the load fails. Without --quiet,
 # restic would print its wait for a lock into the dump.
 load() {
-  [ -n "$BACKUP_SERVED" ] || fail oldNode
+  [ -n "$BACKUP_SERVED" ] || fail stockNode
   begin_filling "$2" "$3"
   trap '[ -z "$(ls -A "$target")" ] || touch "$target/.swarmkit-restoring"' EXIT
   mkdir -p "$pipe" && mkfifo "$pipe/data" || fail notRestored

@@ -12,7 +12,7 @@ find_sparse_files() {
     awk -v path="$path" '{ gsub(/[[*?\\]/, "\\\\&"); gsub(/[$]/, "$$"); print path $0 "/" }' "$changes$path/$pieces/paths" >"$work/sparse"
 }
 
-# Prints the tag for the snapshot of the copies. Earlier releases would restore empty files, so they must not know it.
+# Prints the tag for the snapshot of the copies.
 finish_pieces() {
   rm -f "$changes$path/$pieces/paths"
   rmdir "$changes$path/$pieces" 2>/dev/null
