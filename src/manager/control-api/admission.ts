@@ -2,7 +2,7 @@
 import { withOwnLogin, type NetworkSpec, type Node, type Service, type ServiceSpec } from '../../api/index.js';
 import { checkTakeovers } from '../../features/adoption/model/admission.js';
 import { asByPerson } from '../../features/automation/model/index.js';
-import { checkVolumeOwners, withKeptVolumes } from '../../features/data/model/index.js';
+import { checkVolumeOwners, withEarlierImage, withKeptVolumes } from '../../features/data/model/index.js';
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
 import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
 import { checkPreviews, withPreviewMarks } from '../../features/previews/model/admission.js';
@@ -17,7 +17,8 @@ import type { ServiceDraft, WriteContext } from './deps.js';
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(withOwnLogin(spec, old))));
-  return withDataPin(tx, withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec), old);
+  const mounted = withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec);
+  return withDataPin(tx, withEarlierImage(mounted, old?.spec), old);
 }
 
 export function admitService(

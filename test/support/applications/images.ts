@@ -1,4 +1,5 @@
 import type { ImageRecipe } from '../images/database-images.js';
+import { POSTGRES_LAYOUTS, REFUSE_OLD_LAYOUT } from '../images/postgres-image.js';
 import { ETCD } from '../runner/requirements.js';
 
 const GITEA = '/var/cache/swarmkit-ts/gitea';
@@ -36,6 +37,7 @@ export const APPLICATION_IMAGES = {
   'postgres:18': {
     collect: POSTGRES,
     entrypoint: `[ "$1" = postgres ] || exec "$@"
+${REFUSE_OLD_LAYOUT}
 mkdir -p "$PGDATA" && chmod 700 "$PGDATA"
 if [ "$(id -u)" = 0 ]; then
   chown -R postgres "$PGDATA"
@@ -52,7 +54,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
   pg_ctl stop
 fi
 exec postgres "$@"`,
-    settings: [POSTGRES_PATH, 'ENV PGDATA=/var/lib/postgresql/18/docker', 'STOPSIGNAL SIGINT', 'CMD ["postgres"]'],
+    settings: [POSTGRES_PATH, ...POSTGRES_LAYOUTS[18], 'STOPSIGNAL SIGINT', 'CMD ["postgres"]'],
   },
   'bitnami/postgresql:18': {
     collect: `${POSTGRES}

@@ -38,11 +38,27 @@ for name in sh awk cat chmod chown false head mkdir mv sed sleep stat sync; do l
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\nother:x:1000:1000::/:/bin/sh\\n' >etc/passwd
 printf 'root:x:0:\\npostgres:x:999:\\n' >etc/group
 chmod -R a+rX .
-chown 999:999 srv tmp var/run/postgresql var/lib/postgresql/data
+chown 999:999 srv tmp var/run/postgresql var/lib/postgresql var/lib/postgresql/data
 chmod 1777 tmp var/run/postgresql
 tar -cf ../image.tar .`;
 
 const SETTINGS = ['USER postgres', 'ENV PGDATA=/var/lib/postgresql/data', 'STOPSIGNAL SIGINT', 'CMD ["/bin/serve"]'];
+
+/** The public images keep their files in different places before and from version 18. */
+export const POSTGRES_LAYOUTS = {
+  17: ['ENV PGDATA=/var/lib/postgresql/data', 'VOLUME /var/lib/postgresql/data'],
+  18: ['ENV PGDATA=/var/lib/postgresql/18/docker', 'VOLUME /var/lib/postgresql'],
+};
+
+/** From version 18, the public image creates no database beside the files of another, or beside a mount at their path. */
+export const REFUSE_OLD_LAYOUT = `if [ "$PGDATA" = /var/lib/postgresql/18/docker ] && [ ! -s "$PGDATA/PG_VERSION" ]; then
+  for old in /var/lib/postgresql /var/lib/postgresql/data /var/lib/postgresql/*/docker; do
+    [ ! -s "$old/PG_VERSION" ] || { echo "there are files of an earlier version in $old" >&2; exit 1; }
+  done
+  case $(cat /proc/self/mountinfo) in
+    *' /var/lib/postgresql/data '*) echo 'there is an unused mount at /var/lib/postgresql/data' >&2; exit 1 ;;
+  esac
+fi`;
 
 /**
  * Makes the files of an image with this machine's PostgreSQL, and returns the flags that `docker import` needs for them.

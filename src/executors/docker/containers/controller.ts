@@ -47,6 +47,8 @@ import { hasBoundFiles, removeBoundFiles, StandInFiles, writeBoundFiles } from '
 import { ContainerAccess, copiedPath, errorOutput } from './container-access.js';
 import { createRequest, imageName, stopSeconds, type BoundFile, type ClusterVolume } from './container-config.js';
 import { removeTaskContainer } from '../volumes/container-files.js';
+import { withoutDroppedVolumes } from '../volumes/dropped-volumes.js';
+import { filesOf } from '../volumes/local-volumes.js';
 import { ContainerLog, stateOf } from '../logs/container-logs.js';
 import { containerOptions } from './container-options.js';
 import type { EngineNetworks } from '../networks/engine-networks.js';
@@ -484,7 +486,8 @@ export class DockerController implements Controller {
 
   async #create(volumes: readonly ClusterVolume[], signal: AbortSignal): Promise<void> {
     const boundFiles = await this.#writeBoundFiles(signal);
-    const body = createRequest(this.#task, {
+    const deps = { engine: this.#engine, files: filesOf(this.#engine) };
+    const body = createRequest(await withoutDroppedVolumes(this.#task, deps, signal), {
       boundFiles,
       volumes,
       networks: this.#networks.uses,

@@ -91,10 +91,7 @@ export class EngineVolumes implements LocalVolumes {
       (await this.#containersOf(name, signal)).map(userOf),
     );
     this.containers = new EngineContainers(engine);
-    this.files = new EngineFiles(engine, async (name, signal) => {
-      const volume = await engine.find<EngineVolume>(volumePath(name), signal);
-      return volume && directoryOf(this.engine, volume);
-    });
+    this.files = filesOf(engine);
   }
 
   async list(signal: AbortSignal, names?: readonly string[]): ReturnType<LocalVolumes['list']> {
@@ -430,6 +427,14 @@ function folderOf({ Labels, Options }: Pick<EngineVolume, 'Labels' | 'Options'>)
 export async function directoryOf(engine: Engine, volume: EngineVolume): Promise<string | undefined> {
   if (!isPlain(volume) || process.getuid?.() !== 0) return undefined;
   return engine.localPath(volume.Options?.['device'] ?? volume.Mountpoint);
+}
+
+/** The files in the engine's volumes, as far as this process can read them. */
+export function filesOf(engine: Engine): EngineFiles {
+  return new EngineFiles(engine, async (name, signal) => {
+    const volume = await engine.find<EngineVolume>(volumePath(name), signal);
+    return volume && directoryOf(engine, volume);
+  });
 }
 
 function isPlain({ Driver, Options, Labels }: EngineVolume): boolean {

@@ -32,6 +32,7 @@ import {
   snapshotsOf,
   volumeMountsOf,
   wantedFor,
+  withDumpOfOthers,
   type Snapshot,
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
@@ -48,7 +49,14 @@ import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
 import { checkAlone, placeOf } from './restore-records.js';
 import { planSettings, refillOf } from './restore-settings.js';
-import { backedUpVolume, fillTask, sourceInStack, sourceOf, restoreTargetOf } from './restore-sources.js';
+import {
+  backedUpVolume,
+  fillTask,
+  sourceInStack,
+  sourceOf,
+  restoreTargetOf,
+  volumesLeftFor,
+} from './restore-sources.js';
 import { planStarts } from './restore-starts.js';
 import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
@@ -301,7 +309,17 @@ export class RestorePlanner {
       const series = source.settings ?? seriesInStack(request.stack, backedUp);
       const target = deps.store.view((tx) => restoreTargetOf(tx, used, source.job, nodeId));
       const method = METHOD_NAMES[request.method];
-      const selector = { volume: backedUp, series, lineage, id, from: request.from, method };
+      const left = isNamed ? deps.store.view((tx) => volumesLeftFor(tx, used)) : [];
+      const selector = withDumpOfOthers(
+        all,
+        { volume: backedUp, series, lineage, id, from: request.from, method },
+        left,
+      );
+      if (selector.volume !== backedUp) {
+        this.#plan.notices.push(
+          plainNotice(`the dump is of ${selector.volume}, which the service of ${volume} has left`),
+        );
+      }
       const { snapshot, alternative, notices, ...rest } = deps.store.view((tx) =>
         replacesPatroni(tx, request, volume)
           ? choosePatroniFiles(tx, request, all, selector)

@@ -3,6 +3,7 @@ import {
   create,
   Mount_Type,
   MountSchema,
+  nameOf,
   RestoreMode,
   stackOf,
   type Restore,
@@ -11,8 +12,9 @@ import {
   type Service,
   type TaskSpec,
 } from '../../../api/index.js';
-import { isSwarmError } from '../../../base/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { isSwarmError, type Random } from '../../../base/index.js';
+import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { dataRecord, dataRecords, lastServer, putDataRecord, volumeUsers, withUses } from '../../data/model/index.js';
 import { serverOf, type DatabaseServer } from '../model/database-server.js';
 import { serverAccessOf, type JudgeEntry } from '../model/job-author.js';
 import {
@@ -88,6 +90,34 @@ export function backedUpVolume(tx: ReadTransaction, { mode }: RestoreRequest, vo
   if (fellows.length === 0) return volume;
   const jobs = backupJobs(tx);
   return [volume, ...fellows].find((candidate) => jobFor(jobs, candidate) !== undefined) ?? volume;
+}
+
+/**
+ * The volumes whose database the server of this volume has left, as when its new image keeps the files at another path.
+ * Their dumps can be loaded into this volume.
+ */
+export function volumesLeftFor(tx: ReadTransaction, volume: string): readonly string[] {
+  const { service } = serverOf(tx, volume) ?? {};
+  if (service === undefined) return [];
+  const users = volumeUsers(tx);
+  return dataRecords(tx)
+    .filter((record) => record.volume !== volume && lastServer(record)?.service === nameOf(service))
+    .filter(
+      (record) => lastServer(record)?.stack === (stackOf(service.spec) ?? '') && withUses(tx, record, users).isLeft,
+    )
+    .map((record) => record.volume);
+}
+
+/** Records it if the volume has got the dump of one that its server has left, which ends the warning about that one. */
+export function noteLeftOrigin(tx: WriteTransaction, restored: RestoredVolume, random: Random): void {
+  const record = dataRecord(tx, placeOf(restored).volume);
+  const restoredFrom = restored.snapshot?.volume ?? '';
+  if (
+    record !== undefined &&
+    restoredFrom !== record.volume &&
+    volumesLeftFor(tx, record.volume).includes(restoredFrom)
+  )
+    putDataRecord(tx, random, { ...record, restoredFrom });
 }
 
 /** The source of a volume that is already in a restore's plan: `sourceOf` for its `backedUpVolume`. */

@@ -49,6 +49,7 @@ import {
   settingsFor,
 } from './restore-records.js';
 import { bindWarnings, missingSettings } from './restore-settings.js';
+import { noteLeftOrigin } from './restore-sources.js';
 import { awaitsStart, isStarting, toleratedFailure, writtenByStart } from './restore-starts.js';
 
 /** Polling interval for a restore: while it works, while a step keeps failing, and after it has ended. */
@@ -309,6 +310,7 @@ export class Restorer implements Component {
     const note = (tx: WriteTransaction, withAside: readonly string[]): void => {
       const volumes = restore.volumes.map((restored) => ({ ...restored, hasFiles: isKept(restored, withAside) }));
       putRestore(tx, random, { ...restore, ...this.#ended(Restore_State.DONE), volumes });
+      for (const restored of volumes) noteLeftOrigin(tx, restored, random);
     };
     const arrivals = restore.volumes.map((restored) => ({
       ...placeOf(restored),

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
-import { chooseSnapshot, parseSnapshots, snapshotsOf, type SnapshotSelector } from './snapshots.js';
+import { chooseSnapshot, parseSnapshots, snapshotsOf, withDumpOfOthers, type SnapshotSelector } from './snapshots.js';
 
 const ALL = parseSnapshots(
   JSON.stringify(
@@ -37,6 +37,26 @@ it('never chooses an unfinished snapshot by itself', () => {
 
 it('takes no part of a list for the whole', () => {
   expect(() => parseSnapshots('[{"id":')).toThrow('is incomplete');
+});
+
+it.each<[Partial<SnapshotSelector>, string]>([
+  [{ method: 'dump' }, 'd1'],
+  [{ id: 'd1' }, 'd1'],
+  [{ id: 'f1' }, 'd1'],
+  [{ id: 'd0' }, 'd0'],
+  [{}, 'f2'],
+])('takes for %j the dump of a volume that the service has left only if a dump is asked for', (given, id) => {
+  const all = parseSnapshots(
+    JSON.stringify(
+      ['d0 pg', 'f1 left', 'd1 left', 'f2 pg', 'd3 other'].map((text, at) => {
+        const [own = '', key] = text.split(' ');
+        const tags = ['complete', `volume:shop_${key}`, `run:${own[1]}`, ...(own[0] === 'd' ? ['dump:postgres'] : [])];
+        return { id: own, time: `2026-01-0${at + 1}T00:00:00Z`, hostname: 'shop', paths: [`/data/${key}`], tags };
+      }),
+    ),
+  );
+  const selector = { volume: 'shop_pg', series: { host: 'shop', path: '/data/pg' }, lineage: [], ...given };
+  expect(chooseSnapshot(all, withDumpOfOthers(all, selector, ['shop_left'])).snapshot.id).toBe(id);
 });
 
 describe('in a repository of several swarms', () => {

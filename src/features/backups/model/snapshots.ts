@@ -185,6 +185,26 @@ export function chooseSnapshot(all: readonly Snapshot[], selector: SnapshotSelec
   throw refusal(`snapshot ${shortId(snapshot)} holds ${fact}`);
 }
 
+/**
+ * The selector for a dump of one of these other volumes, if that is the dump which this selector asks for: by its id, or
+ * as the newest of all. Otherwise the selector itself.
+ */
+export function withDumpOfOthers(
+  all: readonly Snapshot[],
+  selector: SnapshotSelector,
+  others: readonly string[],
+): SnapshotSelector {
+  const { volume, lineage, method, from, id = 'latest' } = selector;
+  if (from !== undefined || method === 'files' || (id === 'latest' && method !== 'dump')) return selector;
+  const candidates = all.filter((one) => [volume, ...others].includes(one.volume) && isOfSwarm(one, lineage));
+  const chosen =
+    id === 'latest'
+      ? candidates.findLast(({ kind, state }) => kind !== 'files' && state === 'complete')
+      : candidates.find((one) => one.id.startsWith(id.toLowerCase()));
+  if (chosen === undefined || chosen.volume === volume) return selector;
+  return { ...selector, volume: chosen.volume, series: chosen, method: 'dump' };
+}
+
 function hasMethod({ kind }: Snapshot, { method }: SnapshotSelector): boolean {
   return method === undefined || (method === 'files') === (kind === 'files');
 }

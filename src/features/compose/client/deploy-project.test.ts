@@ -3,6 +3,7 @@ import {
   containerOfSpec,
   Control,
   create,
+  DataRecordSchema,
   EngineDescriptionSchema,
   Explain,
   Mount_Type,
@@ -17,8 +18,10 @@ import {
 import { Code, NEVER, SwarmError } from '../../../base/index.js';
 import { groupMember, TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService, createClient } from '../../../rpc/index.js';
+import { SeededRandom } from '../../../sim/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
+import { putDataRecord } from '../../data/model/index.js';
 import { allDeployments } from '../../stacks/model/index.js';
 import type { DockerResult } from './docker-command.js';
 
@@ -435,6 +438,47 @@ describe('the VOLUME of an image', () => {
     await putDb({ source: 'shop_db-data', volumeOptions: { labels } });
     expect(await deployDb({})).toMatchObject({ mounts: NAMED, err: '' });
     expect(image).toBeUndefined();
+  });
+
+  describe('that a new image does not declare', () => {
+    const NEXT = { image: 'store:2' };
+
+    async function putDropped(database = '', isMounted = true) {
+      await putDb(isMounted ? { source: 'shop_db-data', volumeOptions: { labels } } : undefined);
+      const record = create(DataRecordSchema, { volume: 'shop_db-data', nodeId: 'node1', stack: 'shop', database });
+      await world.store.update((tx) => putDataRecord(tx, new SeededRandom(1), record));
+      image = { Id: 'i' };
+    }
+
+    it.each([
+      ['stays with the deployed image', {}, NAMED],
+      ['is no longer mounted', NEXT, []],
+    ])('%s', async (_what, service, mounts) => {
+      await putDropped();
+      expect((await deployDb(service)).mounts).toMatchObject(mounts);
+    });
+
+    it('comes back with an image that declares it again', async () => {
+      await putDropped('', false);
+      image = WITH_VOLUME;
+      expect((await deployDb(NEXT)).mounts).toMatchObject(NAMED);
+    });
+
+    it('is left to the node if the image cannot be pulled', async () => {
+      await putDropped('PostgreSQL');
+      [image, answers['pull']] = [undefined, { code: 1 }];
+      const madeFor = { 'com.swarmkit.image-volume': `store:latest@${DIGEST}` };
+      expect((await deployDb(NEXT)).mounts).toMatchObject([{ volumeOptions: { labels: madeFor } }]);
+    });
+
+    it('is refused for a database, unless the service does not need it', async () => {
+      await putDropped('PostgreSQL');
+      answers['config'] = config({ db: NEXT });
+      const { code, err } = await world.run('stack deploy shop --yes --detach');
+      expect([code, err]).toEqual([1, expect.stringContaining('"name: shop_db-data"')]);
+      const unwanted = { deploy: { labels: { 'com.swarmkit.data.keep': 'false' } } };
+      expect((await deployDb({ ...NEXT, ...unwanted })).mounts).toEqual([]);
+    });
   });
 
   it.each(['this machine', 'the task'])('only gets a note on an older node, if %s knows it', async (knower) => {

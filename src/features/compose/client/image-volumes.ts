@@ -1,16 +1,25 @@
 import { posix } from 'node:path';
-import { NodeSpec_Availability, parseSwitch, taskState, TaskState, unlessWrong } from '../../../api/index.js';
+import { containerOfSpec, NodeSpec_Availability, taskState, TaskState, type Mount } from '../../../api/index.js';
 import { Code, isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
-import { hasAbility, SINCE_0_13 } from '../../../specs/abilities.js';
+import { isKeptMount } from '../../../specs/kept-mounts.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
+import { runsSwarmd } from '../../../specs/node-programs.js';
 import type { Connection } from '../../connection.js';
-import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
+import { declinesToKeep, IMAGE_VOLUME_LABEL, isImageMount, isOfOtherImage } from '../../data/model/index.js';
 import { isLeaderStock } from '../../leader-abilities.js';
 import { localImagesOf, type BuiltImages } from '../model/builds.js';
 import { hasComposeDefaults, managersRunSwarmd } from '../model/defaults.js';
+import { leaveVolume } from '../model/dropped-volumes.js';
 import { volumeKeyFor } from '../model/mounts.js';
-import { deployedAs, deployedContainer, isConstrained, isSpread, type DeployTarget } from '../model/placement.js';
+import {
+  deployedAs,
+  deployedContainer,
+  deployedImage,
+  isConstrained,
+  isSpread,
+  type DeployTarget,
+} from '../model/placement.js';
 import {
   isGlobal,
   isJob,
@@ -33,11 +42,23 @@ interface Inspected {
   readonly Config?: { readonly Volumes?: object | null } | null;
 }
 
+interface ImageVolumes {
+  /** The paths of the image's `VOLUME`s. */
+  readonly declared: readonly string[];
+  /** The deployed mounts whose paths are not among these any more. */
+  readonly dropped: readonly Mount[];
+  /** Whether these are the paths of an image that replaces the deployed one. */
+  readonly isNew: boolean;
+}
+
 /**
  * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such an anonymous volume on to the
  * next container, but in a swarm each new task would get an empty volume. An existing service, or a service whose image
  * this machine lacks, gets no names. Its node reports the anonymous volumes instead, and the leader mounts them in
- * later tasks.
+ * later tasks. A name is needed for a backup job, and on a stock node.
+ *
+ * A volume whose path a new image does not declare is no longer mounted. If this machine cannot know that image, the
+ * mount stays in the spec, and the node leaves it out.
  */
 export async function withImageVolumes(
   deps: ImageVolumeDeps,
@@ -49,18 +70,21 @@ export async function withImageVolumes(
   const services = { ...project.services };
   const namedServices = namedServicesOf(project).filter((namedService) => !isJob(namedService));
   const localImageOf = localImages(deps, project);
-  const declared = await Promise.all(
+  const images = await Promise.all(
     namedServices.map(async (namedService) =>
-      declaredFor(deps, namedService, deployTarget, await localImageOf(namedService)),
+      imageVolumesOf(deps, namedService, deployTarget, await localImageOf(namedService)),
     ),
   );
   for (const [at, namedService] of namedServices.entries()) {
     const { name, service } = namedService;
-    const earlier = namedEarlier(namedService, deployTarget);
+    const { declared = [], dropped = [], isNew = false } = images[at] ?? {};
+    for (const mount of dropped) leaveVolume(namedService, mount, deployTarget, remarks);
+    const earlier = new Map([
+      ...(isNew ? namedBefore(namedService, declared, deployTarget) : []),
+      ...namedEarlier(namedService, deployTarget).filter(([target]) => !dropped.some((one) => one.target === target)),
+    ]);
     const mounts = [...(service.volumes ?? [])];
-    const targets = [...new Set([...(declared[at] ?? []), ...earlier.keys()])].filter(
-      (path) => !isMounted(namedService, path),
-    );
+    const targets = [...new Set([...declared, ...earlier.keys()])].filter((path) => !isMounted(namedService, path));
     for (const target of targets.sort()) {
       if (!earlier.has(target) && isLeftToSwarm(namedService, target, deployTarget)) continue;
       const key = volumeKeyFor(name, target, volumes);
@@ -89,10 +113,10 @@ export async function withImageVolumes(
 }
 
 /**
- * Pulls the missing images of new services, to learn their `VOLUME`s. It skips services that may not run on the
- * manager, unless the swarm has a node that does not report anonymous volumes, where their files would be lost. A
- * failed pull is ignored, because the nodes may have the image or a login for it.
- * @returns whether the project has new services whose image's volumes get names.
+ * Pulls images to learn their `VOLUME`s: the missing ones of new services, and the new ones of services that have such
+ * volumes. It skips new services that may not run on the manager, unless the swarm has a stock node, where their files
+ * would be lost. A failed pull is ignored, because the nodes may have the image or a login for it.
+ * @returns whether the project has such services.
  */
 export async function pullNewImages(
   deps: ImageVolumeDeps,
@@ -105,18 +129,46 @@ export async function pullNewImages(
   const availability = deployTarget.nodes.find(({ id }) => id === deployTarget.nodeId)?.spec?.availability;
   const localImageOf = localImages(deps, project);
   const mayLeaveOut = allNodesReport(deployTarget);
-  const pulled = new Set<string>();
+  // A tag on this machine may be outdated, so these images are pulled even if it has them.
+  const changed = namedServicesOf(project).filter(
+    (namedService) =>
+      deps.built?.has(namedService.name) !== true &&
+      hasNewImage(deps, namedService, deployTarget) &&
+      hasHadVolumes(namedService, deployTarget),
+  );
+  const images = new Set(changed.flatMap(({ service }) => service.image ?? []));
   for (const namedService of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : newServices) {
     const { image } = namedService.service;
-    if (image === undefined || pulled.has(image) || (mayLeaveOut && isConstrained(namedService))) continue;
-    if (deps.services?.includes(namedService.name) === false || (await localImageOf(namedService)) !== undefined)
-      continue;
-    pulled.add(image);
+    if (image === undefined || (mayLeaveOut && isConstrained(namedService))) continue;
+    if (deps.services?.includes(namedService.name) !== false && (await localImageOf(namedService)) === undefined)
+      images.add(image);
+  }
+  for (const image of images) {
     await deps.report({ kind: 'pulling', image });
     await deps.docker.run(['pull', '--quiet', '--', image], {}, deps.connection.signal);
     await deps.report({ kind: 'pulled', image });
   }
-  return newServices.length > 0;
+  return newServices.length + changed.length > 0;
+}
+
+/** Whether this deployment gives an existing service another image. That is not known of an image before its build. */
+function hasNewImage(deps: ImageVolumeDeps, namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const { name, service, project } = namedService;
+  if (deployedAs(namedService, deployTarget) === undefined || deps.services?.includes(name) === false) return false;
+  const isLocal = localImagesOf(project).some(({ users }) => users.some((user) => user.name === name));
+  const image = isLocal ? deps.built?.get(name)?.name : service.image;
+  return image !== undefined && image !== deployedImage(namedService, deployTarget);
+}
+
+/** Whether the service mounts a volume for an image's `VOLUME`, or may have left one. */
+function hasHadVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
+  const { name, project } = namedService;
+  if (isJob(namedService)) return false;
+  if (deployedContainer(namedService, deployTarget)?.mounts.some(isImageMount) === true) return true;
+  const declared = Object.values(project.volumes ?? {}).map((volume) => volume.name);
+  return deployTarget.records.some(
+    ({ volume }) => volume.startsWith(`${project.name}_${name}-`) && !declared.includes(volume),
+  );
 }
 
 /**
@@ -151,18 +203,14 @@ function needsLabel(namedService: NamedService, deployTarget: DeployTarget, hasU
   return hasLabel || (hasUnnamed && managersRunSwarmd(deployTarget));
 }
 
-/**
- * Whether all nodes are new enough to report the anonymous volumes of their tasks, which lets the leader pass those
- * volumes on to later tasks.
- */
+/** Whether all nodes report the anonymous volumes of their tasks, so that the leader can pass those on. */
 function allNodesReport({ nodes }: DeployTarget): boolean {
-  return nodes.every((node) => hasAbility(node, SINCE_0_13));
+  return nodes.every(runsSwarmd);
 }
 
 /** Whether the service has at most one task, and has not opted out of keeping anonymous volumes. */
 function mayKeep(namedService: NamedService): boolean {
-  const value = namedService.service.deploy?.labels?.[DATA_KEEP_LABEL] ?? 'true';
-  return isSingle(namedService) && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
+  return isSingle(namedService) && !declinesToKeep(namedService.service.deploy?.labels);
 }
 
 function isSingle({ service }: NamedService): boolean {
@@ -174,26 +222,56 @@ function isMounted({ service }: NamedService, target: string): boolean {
   return [...(service.volumes ?? []).map((mount) => mount.target), ...tmpfs].some((path) => cleaned(path) === target);
 }
 
-/** The names that an earlier deployment gave to the image's volumes, by mount path. */
-function namedEarlier(namedService: NamedService, deployTarget: DeployTarget): ReadonlyMap<string, string> {
+/** The paths and names of the image's volumes that the deployed service mounts by name. */
+function namedEarlier(namedService: NamedService, deployTarget: DeployTarget): readonly [string, string][] {
   const mounts = deployedContainer(namedService, deployTarget)?.mounts ?? [];
-  const named = mounts.filter(({ volumeOptions }) => volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined);
-  return new Map(named.map(({ target, source }) => [target, source]));
+  return mounts.flatMap((mount) => (isImageMount(mount) && !isKeptMount(mount) ? [[mount.target, mount.source]] : []));
+}
+
+/** The paths and names of the volumes that the service has left with an earlier image, and that this one declares. */
+function namedBefore(
+  { name, project }: NamedService,
+  declared: readonly string[],
+  { records }: DeployTarget,
+): readonly [string, string][] {
+  const isKept = (target: string): boolean =>
+    records.some(({ keptFor }) => keptFor?.service === `${project.name}_${name}` && keptFor.target === target);
+  return declared.flatMap((target) => {
+    const volume = `${project.name}_${volumeKeyFor(name, target, project.volumes ?? {})}`;
+    const isLeft = records.some((record) => record.volume === volume && record.stack === project.name);
+    return isLeft && !isKept(target) ? [[target, volume]] : [];
+  });
 }
 
 /**
- * The paths of the `VOLUME`s of the service's image. If this machine lacks the image, they are read from the container
- * of a running task.
+ * What is known about the `VOLUME`s of the service's image. If this machine lacks the image, their paths are read from
+ * the container of a running task.
  */
-async function declaredFor(
+async function imageVolumesOf(
   deps: ImageVolumeDeps,
   namedService: NamedService,
   deployTarget: DeployTarget,
-  local?: Inspected,
-): Promise<readonly string[]> {
-  const id = deployedAs(namedService, deployTarget)?.id;
-  const found = local ?? (id === undefined ? undefined : await containerOf(deps.connection, id));
-  return Object.keys(found?.Config?.Volumes ?? {}).map(cleaned);
+  local: Inspected | undefined,
+): Promise<ImageVolumes> {
+  const { id = '', spec } = deployedAs(namedService, deployTarget) ?? {};
+  const running = async () => (id === '' ? undefined : await containerOf(deps.connection, id));
+  const declared = pathsOf(local ?? (await running()));
+  if (local === undefined || !hasNewImage(deps, namedService, deployTarget))
+    return { declared, dropped: [], isNew: false };
+  const mounts = containerOfSpec(spec?.task)?.mounts ?? [];
+  const lacking = mounts.filter(
+    (mount) => isImageMount(mount) && !declared.includes(mount.target) && !isMounted(namedService, mount.target),
+  );
+  // The leader keeps a mount in the spec after an image has dropped its path, which is no news for the next image.
+  const mayBeOld = (mount: Mount): boolean => isKeptMount(mount) && isOfOtherImage(mount);
+  const container = lacking.some(mayBeOld) ? await running() : undefined;
+  const isOld = (mount: Mount): boolean =>
+    mayBeOld(mount) && container !== undefined && !pathsOf(container).includes(mount.target);
+  return { declared, dropped: lacking.filter((mount) => !isOld(mount)), isNew: true };
+}
+
+function pathsOf(inspected: Inspected | undefined): readonly string[] {
+  return Object.keys(inspected?.Config?.Volumes ?? {}).map(cleaned);
 }
 
 /** Returns a function that inspects a service's image on the engine that builds. Each image is inspected only once. */

@@ -126,8 +126,9 @@ export class Remarks {
   /** Risks to data, which the plan shows before the user agrees. */
   readonly warnings: string[] = [];
 
-  refuse(key: string, text: string): void {
-    this.obstacles.push(oneLine(`${key}: ${text}`));
+  /** @param commands are printed below the text, each in a line of its own. */
+  refuse(key: string, text: string, commands: readonly string[] = []): void {
+    this.obstacles.push([`${key}: ${text}`, ...commands].map(oneLine).join('\n    '));
   }
 
   note(kind: NoteKind, key: string, text: string, more: Pick<Note, 'about' | 'remedy'> = {}): void {

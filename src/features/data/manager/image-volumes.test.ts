@@ -110,6 +110,16 @@ it.each([
   expect(keptIn(running.store.view((tx) => withKeptVolumes(tx, spec, running.service().spec)).task)).toBe(afterUpdate);
 });
 
+it('does not mount the volume a second time once the user has given it another path', async () => {
+  const { store, report, service } = await begin({ a: RUNNING });
+  await report('a');
+  const keptBeside = (readonly: boolean) => {
+    const spec = specOf(COMPOSE, 1n, [{ type: Mount_Type.VOLUME, source: 'a'.repeat(64), target: '/up', readonly }]);
+    return keptIn(store.view((tx) => withKeptVolumes(tx, spec, service().spec)).task);
+  };
+  expect([keptBeside(false), keptBeside(true)]).toEqual(['', 'a']);
+});
+
 it('refuses the report of another node, and that of a named volume', async () => {
   const { report } = await begin({ a: RUNNING });
   await expect(report('a', { nodeId: 'w2' })).rejects.toMatchObject({ code: Code.FAILED_PRECONDITION });

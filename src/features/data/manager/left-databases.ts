@@ -119,8 +119,11 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
       ...remedy(`to use them again, mount it at ${server.target}`, 'if you do not need them:', forget),
     };
   }
-  if (successor !== undefined && dataRecord(tx, successor)?.restoredFrom === volume) {
-    const why = `the service now uses the restored ${successor}, which lacks what was written after the backup`;
+  const restored = [successor ?? [], service === undefined ? [] : volumePatterns(service)]
+    .flat()
+    .find((one) => one !== volume && dataRecord(tx, one)?.restoredFrom === volume);
+  if (restored !== undefined) {
+    const why = `the service now uses the restored ${restored}, which lacks what was written after the backup`;
     return { ...kept, why, ...remedy('when you have checked the restored data:', forget) };
   }
   const drop = remedy('if you do not need those data:', forget);

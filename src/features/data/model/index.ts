@@ -10,6 +10,7 @@ export * from './deletion.js';
 export * from './directory-mounts.js';
 export * from './foreseen-servers.js';
 export * from './former-copies.js';
+export * from './image-mounts.js';
 export * from './kept-volumes.js';
 export * from './labels.js';
 export * from './last-use.js';

@@ -26,9 +26,13 @@ import { DATA_KIND, dataRecordIn } from './data-record.js';
 export function asksToKeepFiles(annotations: Annotations | undefined): boolean {
   const labels = annotations?.labels ?? {};
   if (labels[NAMESPACE_LABEL] === undefined || labels[CRON_LABEL] !== undefined) return false;
-  const value = labels[DATA_KEEP_LABEL];
-  if (value === undefined) return labels[DEFAULTS_LABEL] !== undefined;
-  return unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
+  return (labels[DATA_KEEP_LABEL] ?? labels[DEFAULTS_LABEL]) !== undefined && !declinesToKeep(labels);
+}
+
+/** Whether a service's labels say that it does not need the files in the volumes of its image. */
+export function declinesToKeep(labels: Readonly<Record<string, string>> | undefined): boolean {
+  const value = labels?.[DATA_KEEP_LABEL];
+  return value !== undefined && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) === false;
 }
 
 /** Whether each task of the service gets the anonymous volumes of the task that it replaces. */
@@ -63,10 +67,19 @@ export function withKeptVolumes(tx: ReadTransaction, spec: ServiceSpec, current:
   return task === spec.task ? spec : { ...spec, task };
 }
 
-/** The task spec with mounts for these kept volumes, except at paths where the user mounts something. */
+/**
+ * The task spec with mounts for these kept volumes, except at paths where the user mounts something, and except those
+ * to which the user has given another path.
+ */
 export function withRecordedMounts(spec: TaskSpec, records: readonly DataRecord[]): TaskSpec {
+  const given = containerOfSpec(spec)?.mounts ?? [];
   const mounts = records.flatMap(({ volume, keptFor }) => {
-    if (keptFor === undefined || declaresMountAt(spec, keptFor.target)) return [];
+    const own = given.filter(({ source }) => source === volume);
+    const isElsewhere = own.some((mount) => !isKeptMount(mount) && !mount.readonly);
+    if (keptFor === undefined || isElsewhere || declaresMountAt(spec, keptFor.target)) return [];
+    // Its label may name an earlier image.
+    const present = own.find((mount) => isKeptMount(mount) && mount.target === keptFor.target);
+    if (present !== undefined) return present;
     const volumeOptions = { labels: { [NAMESPACE_LABEL]: keptFor.stack, [DATA_KEEP_LABEL]: 'true' } };
     return create(MountSchema, { type: Mount_Type.VOLUME, source: volume, target: keptFor.target, volumeOptions });
   });

@@ -20,6 +20,7 @@ import { newId, type Random } from '../../../../base/index.js';
 import { unpinned } from '../../../../specs/data-pin.js';
 import { withoutKeptMounts } from '../../../../specs/kept-mounts.js';
 import { declareKind, type WriteTransaction } from '../../../../store/index.js';
+import { withoutEarlierImage } from '../../../data/model/index.js';
 import { recordFolders } from '../../../folders/model/records.js';
 import { asByPerson } from '../../../automation/model/index.js';
 import { CRON_SINCE_LABEL } from '../../../jobs/model/labels.js';
@@ -80,7 +81,10 @@ export function asInRevision(tx: Names, service: Service): Service {
 }
 
 function revisionSpec({ spec = create(ServiceSpecSchema) }: Service): ServiceSpec {
-  return withLabels(asByPerson(withoutCredentials(unpinned(withoutKeptMounts(spec)))), LABELS_LEFT_OUT);
+  return withLabels(
+    asByPerson(withoutCredentials(unpinned(withoutEarlierImage(withoutKeptMounts(spec))))),
+    LABELS_LEFT_OUT,
+  );
 }
 
 function withoutCredentials(spec: ServiceSpec): ServiceSpec {
