@@ -20,6 +20,15 @@ export function containerSpec(task: Task): ContainerSpec {
   );
 }
 
+export const TASK_ID_LABEL = `${SYSTEM_LABEL_PREFIX}.task.id`;
+
+/** Whether this path on a node is one of the task's secrets or configs, or its folder with the proxy's routes and keys. */
+export function isTaskFile(path: string, taskId: string): boolean {
+  return (
+    path.includes(`/${taskId}/secrets/`) || path.includes(`/${taskId}/configs/`) || path.endsWith(`/${taskId}/proxy`)
+  );
+}
+
 /** Labels of a task's container. The task's own replace the spec's, and the system's replace both. */
 export function containerLabels(task: Task): Record<string, string> {
   const system = {

@@ -16,6 +16,7 @@ import type { NetworkedContainer } from './copied-networks.js';
 import type { MachineEngine } from './machine-engine.js';
 import { OWN_NAMES } from './network-filter.js';
 import type { MachineNetwork } from './network-lookup.js';
+import { withoutInheritedFiles, type MountSettings } from './task-files.js';
 
 /** The network settings in a request to create or connect a container. */
 interface Endpoint {
@@ -24,7 +25,7 @@ interface Endpoint {
 }
 interface CreateBody {
   readonly Labels?: object | null;
-  readonly HostConfig?: { readonly NetworkMode?: string } | null;
+  readonly HostConfig?: (MountSettings & { readonly NetworkMode?: string }) | null;
   readonly NetworkingConfig?: { readonly EndpointsConfig?: Readonly<Record<string, Endpoint | null>> | null } | null;
 }
 interface ConnectBody {
@@ -81,12 +82,26 @@ async function createContainer(
   machine: MachineEngine,
   request: HttpRequest,
 ): Promise<HttpAnswer> {
+  const given = await parsed<CreateBody>(request);
+  if (given === undefined) return passOn(request);
+  const HostConfig = given.HostConfig && (await withoutInheritedFiles(given.HostConfig, machine, request.signal));
+  const body = HostConfig && HostConfig !== given.HostConfig ? { ...given, HostConfig } : given;
+  const created = await createInSwarmNetworks(context, machine, request, body);
+  return created ?? passOn(request, body === given ? {} : { body: Buffer.from(JSON.stringify(body)) });
+}
+
+/** Undefined if the container joins no network of the swarm. */
+async function createInSwarmNetworks(
+  context: RouteContext,
+  machine: MachineEngine,
+  request: HttpRequest,
+  body: CreateBody,
+): Promise<HttpAnswer | undefined> {
   const attachments = context.node.attachments();
-  const body = await parsed<CreateBody>(request);
-  const endpoints = body?.NetworkingConfig?.EndpointsConfig ?? {};
-  const named = new Set([body?.HostConfig?.NetworkMode ?? '', ...Object.keys(endpoints)]);
+  const endpoints = body.NetworkingConfig?.EndpointsConfig ?? {};
+  const named = new Set([body.HostConfig?.NetworkMode ?? '', ...Object.keys(endpoints)]);
   const wanted = [...named].filter((name) => name !== '' && !OWN_NAMES.has(name) && !name.startsWith('container:'));
-  if (body === undefined || wanted.length === 0 || attachments === undefined) return passOn(request);
+  if (wanted.length === 0 || attachments === undefined) return undefined;
   const joined = new Map<string, Joined>();
   try {
     const local = await localNetworks(machine, request);
@@ -99,7 +114,7 @@ async function createContainer(
       });
       if (found !== undefined) joined.set(name, found);
     }
-    if (joined.size === 0) return passOn(request);
+    if (joined.size === 0) return undefined;
     const made = await machine.json<{ readonly Id: string }>(
       {
         method: 'POST',

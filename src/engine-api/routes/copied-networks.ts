@@ -57,10 +57,6 @@ export class CopiedNetworks {
     );
   }
 
-  get areNone(): boolean {
-    return this.networks.length === 0;
-  }
-
   /** Translates a container as the engine lists or inspects it. */
   container<T extends NetworkedContainer>(container: T): T {
     const { HostConfig, NetworkSettings } = container;

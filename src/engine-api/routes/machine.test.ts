@@ -71,7 +71,6 @@ async function withNetworks(answers: Readonly<Record<string, unknown>> = {}): Pr
 const namesIn = (body: unknown): readonly string[] => (body as { Name: string }[]).map(({ Name }) => Name);
 
 test.each([
-  ['GET', '/containers/json?all=1'],
   ['HEAD', '/containers/a/archive?path=x'],
   ['POST', '/containers/create?name=a'],
   ['POST', '/containers/a/start'],
@@ -107,6 +106,70 @@ test('the filter is-task selects containers by their label', async () => {
   expect(await get(true)).toMatchObject({ status: 200, body: [{ Id: 'a' }] });
   expect(await get(false)).toMatchObject({ status: 200, body: [{ Id: 'b' }] });
   expect(engine.calls[1]).toBe('GET /containers/json?all=1&filters={"name":["x"]}');
+});
+
+describe("a task's secrets and configs", () => {
+  const Labels = { 'com.docker.swarm.task.id': 't1' };
+  const [secret, config] = ['/run/swarmd/t1/secrets/0', '/run/swarmd/t1/configs/1'];
+  const points = [
+    { Type: 'volume', Name: 'data', Source: '/v/data', Destination: '/data', Driver: 'local', RW: true },
+    { Type: 'bind', Source: '/srv/secrets/0', Destination: '/srv', RW: false, Propagation: 'rslave' },
+  ];
+  const requested = [{ Source: 'data', Target: '/data/', VolumeOptions: { Subpath: 'db', Labels } }];
+  const Mounts = [
+    ...points,
+    { Type: 'bind', Source: secret, Destination: '/run/secrets/pw', RW: false },
+    { Type: 'bind', Source: config, Destination: '/app.conf', RW: false },
+  ];
+  const HostConfig = {
+    Mounts: [...requested, { Source: secret, Target: '/run/secrets/pw' }],
+    Binds: [`${config}:/app.conf:ro,Z`],
+  };
+  const world = new RoutesWorld(
+    new FakeEngine({
+      'GET /containers/json': [{ Labels, Mounts }],
+      'GET /containers/app/json': { Config: { Labels }, Mounts, HostConfig },
+      'GET /containers/plain/json': { Config: { Labels: null }, Mounts: [{ ...points[0], Name: 'other' }] },
+    }),
+  );
+  const created = async (given: object) => {
+    const { passOn, status } = await world.post('/containers/create', { Image: 'tar', HostConfig: given });
+    const { HostConfig: sent = given } = JSON.parse(Buffer.from(passOn?.body ?? Buffer.from('{}')).toString()) as {
+      HostConfig?: object;
+    };
+    return passOn === undefined ? status : sent;
+  };
+
+  test('are not among its mounts', async () => {
+    expect((await world.get('/containers/json')).body).toMatchObject([{ Mounts: points }]);
+    expect((await world.get('/containers/app/json')).body).toEqual({
+      Config: { Labels },
+      Mounts: points,
+      HostConfig: { Mounts: requested, Binds: null },
+    });
+  });
+
+  test('are not passed on with its volumes', async () => {
+    const VolumeOptions = { NoCopy: true, DriverConfig: { Name: 'local' }, Subpath: 'db' };
+    expect(await created({ VolumesFrom: ['app'] })).toEqual({
+      VolumesFrom: null,
+      Mounts: [
+        { Type: 'volume', Source: 'data', Target: '/data', ReadOnly: false, VolumeOptions },
+        {
+          Type: 'bind',
+          Source: '/srv/secrets/0',
+          Target: '/srv',
+          ReadOnly: true,
+          BindOptions: { Propagation: 'rslave' },
+        },
+      ],
+    });
+    expect(await created({ VolumesFrom: ['app', 'plain:ro'], Binds: ['/mine:/srv/'] })).toMatchObject({
+      Mounts: [{ Source: 'other', ReadOnly: true }],
+    });
+    expect(await created({ VolumesFrom: ['plain'] })).toEqual({ VolumesFrom: ['plain'] });
+    for (const wrong of ['app:rslave', 'gone', '']) expect(await created({ VolumesFrom: [wrong] })).toBe(400);
+  });
 });
 
 describe('containers in networks of the swarm', () => {

@@ -6,6 +6,7 @@ import { guardedRemoval } from './guarded-removals.js';
 import { guardedStart } from './guarded-starts.js';
 import type { MachineEngine } from './machine-engine.js';
 import { taskAccessRoutes } from './task-access.js';
+import { withoutTaskFiles, type MountingContainer } from './task-files.js';
 
 /** Requests about the machine of an engine. */
 const REQUESTS: readonly (readonly [Method, string])[] = [
@@ -68,21 +69,18 @@ export function machineRoutes(context: RouteContext): readonly Route[] {
 /** Label on the containers of tasks. Source: Docker. */
 const TASK_LABEL = 'com.docker.swarm.task';
 
-interface ListedContainer extends NetworkedContainer {
-  readonly Labels: object | null;
-}
+type EngineContainer = NetworkedContainer & MountingContainer;
 
 /**
- * The engine is not in the swarm itself: it does not know which containers belong to tasks, and has other names for
- * swarm networks. This list corrects both.
+ * The engine is not in the swarm itself: it does not know which containers belong to tasks, has other names for
+ * swarm networks, and takes secrets for mounts. This list corrects that.
  */
 function listContainers(machine: MachineEngine): HttpHandler {
   return async (request) => {
     const isTask = Filters.parse(request.query).boolean('is-task');
     const networks = await CopiedNetworks.of(machine, request.signal);
-    if (isTask === undefined && networks.areNone) return passOn(request);
     const query = Filters.replace(networks.query(request.query), 'is-task', []);
-    const containers = await machine.json<readonly ListedContainer[]>(
+    const containers = await machine.json<readonly EngineContainer[]>(
       { method: 'GET', path: '/containers/json', query, version: request.version },
       request.signal,
     );
@@ -91,7 +89,7 @@ function listContainers(machine: MachineEngine): HttpHandler {
     );
     return jsonResponse(
       200,
-      wanted.map((container) => networks.container(container)),
+      wanted.map((container) => networks.container(withoutTaskFiles(container))),
     );
   };
 }
@@ -99,11 +97,10 @@ function listContainers(machine: MachineEngine): HttpHandler {
 function inspectContainer(machine: MachineEngine): HttpHandler {
   return async (request) => {
     const networks = await CopiedNetworks.of(machine, request.signal);
-    if (networks.areNone) return passOn(request);
     const { query, version } = request;
     const path = `/containers/${encodeURIComponent(request.params['id'] ?? '')}/json`;
-    const container = await machine.json<NetworkedContainer>({ method: 'GET', path, query, version }, request.signal);
-    return jsonResponse(200, networks.container(container));
+    const container = await machine.json<EngineContainer>({ method: 'GET', path, query, version }, request.signal);
+    return jsonResponse(200, networks.container(withoutTaskFiles(container)));
   };
 }
 

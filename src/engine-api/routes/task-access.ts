@@ -20,6 +20,7 @@ import { containerLogs } from './logs.js';
 import { RemoteExecs, type RemoteExec } from './remote-execs.js';
 import { namesSwarmObject, remoteTask } from './task-containers.js';
 import { createExec, inspectExec, resizeExec, startExec } from './task-execs.js';
+import { withoutTaskFiles, type MountingContainer } from './task-files.js';
 import { ask, BROKEN_EXIT_CODE, inPlainWords, rawStream, reach, terminalSize, type TaskCall } from './task-streams.js';
 
 /** Answers for a task, or leaves the request to this machine. */
@@ -88,7 +89,7 @@ const inspect: TaskHandler = async (call) => {
   }
   try {
     const { answer } = await ask(call, { case: 'inspect', value: request.version.text });
-    const container = JSON.parse(answer) as NetworkedContainer;
+    const container = withoutTaskFiles(JSON.parse(answer) as NetworkedContainer & MountingContainer);
     return jsonResponse(200, CopiedNetworks.ofTask(task, container).container(container));
   } catch (error) {
     if (error instanceof ApiError && error.kind === 'not-found') return undefined;

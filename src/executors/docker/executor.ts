@@ -1,12 +1,13 @@
-import type {
-  Controller,
-  Dependencies,
-  DiskSpace,
-  Executor,
-  JoinedNetwork,
-  NetworkProblems,
-  PreparedAttachment,
-  UsageSample,
+import {
+  TASK_ID_LABEL,
+  type Controller,
+  type Dependencies,
+  type DiskSpace,
+  type Executor,
+  type JoinedNetwork,
+  type NetworkProblems,
+  type PreparedAttachment,
+  type UsageSample,
 } from '../../agent/exec/index.js';
 import {
   create,
@@ -32,7 +33,7 @@ import { AttachmentController } from './networks/attachment-controller.js';
 import { EngineProjects } from './takeovers/compose-projects.js';
 import { EngineContainerFiles, removeTaskContainer } from './volumes/container-files.js';
 import { ContainerPauses } from './volumes/container-pauses.js';
-import { DockerController, TASK_ID_LABEL } from './containers/controller.js';
+import { DockerController } from './containers/controller.js';
 import { describeEngine } from './engine/describe.js';
 import { Engine } from './engine/engine.js';
 import { EngineFacts } from './engine/engine-facts.js';

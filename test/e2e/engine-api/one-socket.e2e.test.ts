@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 
-import type { DockerCli } from '../../support/engines/docker-cli.js';
+import { words, type DockerCli } from '../../support/engines/docker-cli.js';
 import { NO_FIREWALL, type Dockerd, type EngineChoice } from '../../support/engines/dockerd.js';
 import { useLab } from '../../support/lab/lab.js';
 import { startOneSocket } from '../../support/engine-api/one-socket.js';
@@ -44,6 +44,32 @@ function oneSocket(clis: readonly InstalledCli[], choice: EngineChoice): void {
     await converged(docker, name, 1);
     onTestFinished(async () => void (await docker.ok(['service', 'rm', name])));
   };
+
+  it("passes on a task's volumes, and none of its secrets or configs", async () => {
+    const own = join(lab.makeDirectory(), 'own');
+    writeFileSync(own, 'own file');
+    await docker.ok(words('secret create pw -'), { stdin: 'sesame' });
+    await docker.ok(words('config create conf -'), { stdin: 'sesame' });
+    const files = '--secret pw --config conf --config src=conf,target=/both';
+    const mounts = `--mount src=data,dst=/data --mount dst=/anonymous --mount type=bind,src=${own},dst=/both`;
+    const script = 'echo rows >/data/a; echo more >/anonymous/b; exec sleep 1000';
+    const create = words(`service create --detach --name app --network host ${files} ${mounts}`);
+    await docker.ok([...create, ...BRISK, 'busybox', 'sh', '-c', script]);
+    onTestFinished(async () => void (await docker.ok(words('service rm app'))));
+    await converged(docker, 'app', 1);
+    const id = await docker.ok(words('ps --quiet --filter label=com.docker.swarm.service.name=app'));
+    await waitFor('its files', () => docker.ok(words(`exec ${id} cat /anonymous/b`)));
+    expect(await docker.ok(words(`exec ${id} cat /run/secrets/pw /both`))).toBe('sesameown file');
+
+    const read = 'cat /data/a /anonymous/b /both; ls /run/secrets/pw /conf; touch /data/c';
+    const copy = await docker.run(['run', '--rm', ...HOST, '--volumes-from', `${id}:ro`, 'busybox', 'sh', '-c', read]);
+    expect(copy.stdout).toBe('rows\nmore\nown file');
+    expect(copy.stderr).toMatch(/pw: No such file.*conf: No such file.*Read-only/s);
+    for (const name of [id, 'app.1'])
+      expect(await docker.ok(['container', 'inspect', name])).not.toMatch(/secrets|configs/);
+    const listed = await docker.ok(words(`ps --no-trunc --filter id=${id} --format {{.Mounts}}`));
+    expect(listed.split(',')).toHaveLength(3);
+  });
 
   describe.each(clis)('with the CLI $version', ({ path, version }) => {
     let cli: DockerCli;

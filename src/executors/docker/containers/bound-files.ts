@@ -22,7 +22,7 @@ const SECRETS_DIR = '/run/secrets';
 
 /**
  * Writes a task's secrets and configs to an in-memory directory of the host. The engine binds each file into the
- * container, as dockerd does with its own.
+ * container, as dockerd does with its own. `isTaskFile` recognises their paths.
  * @throws SwarmError FailedPrecondition when the engine does not see the files of this machine.
  */
 export async function writeBoundFiles(

@@ -58,6 +58,14 @@ describe('an image', () => {
 });
 
 describe('a create request', () => {
+  it('lets a mount hide the config at its target', () => {
+    const task = taskOf({ mounts: [{ type: Mount_Type.BIND, source: '/mine', target: '/etc//app.conf' }] });
+    const boundFiles = ['/etc/app.conf', '/other'].map((target) => ({ source: '/run/config', target }));
+    expect(createRequest(task, { boundFiles })).toMatchObject({
+      HostConfig: { Mounts: [{ Source: '/mine' }, { Target: '/other' }] },
+    });
+  });
+
   it('bind-mounts cluster volumes from the path where their plugin published them', () => {
     const mounts = [
       { type: Mount_Type.CLUSTER, source: 'data', target: '/data', readonly: true },

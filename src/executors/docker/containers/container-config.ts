@@ -1,3 +1,5 @@
+import { posix } from 'node:path';
+
 import {
   containerLabels,
   containerSpec,
@@ -131,7 +133,8 @@ function healthcheckOf(config: HealthConfig): HealthSettings {
 }
 
 function hostConfig(task: Task, container: ContainerSpec, surroundings: ContainerSurroundings): object {
-  const { boundFiles, volumes = [], networks = [] } = surroundings;
+  const { volumes = [], networks = [] } = surroundings;
+  const boundFiles = visibleFiles(surroundings.boundFiles, container.mounts);
   const labelled = boundFiles.filter(canBeLabelled);
   const files = boundFiles
     .filter((file) => !canBeLabelled(file))
@@ -172,6 +175,13 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     ...logConfig(task),
     ...(isPreviewTask(task.spec) && previewLimits(task)),
   };
+}
+
+/** The engine refuses two mounts at one target. On stock Docker, a mount hides the secret or config at its target. */
+function visibleFiles(files: readonly BoundFile[], mounts: readonly Mount[]): readonly BoundFile[] {
+  const byTarget = new Map(files.map((file) => [file.target, file]));
+  for (const { target } of mounts) byTarget.delete(posix.resolve('/', target));
+  return [...byTarget.values()];
 }
 
 /** A one-off command has no log. Its output may be a dump of a database, and every user may read logs. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-import { TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
+import { TASK_ID_LABEL, TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
 import {
   LogSubscriptionOptionsSchema,
   Mount_Type,
@@ -23,7 +23,7 @@ import { SystemClock } from '../../../platform/clock.js';
 import { CryptoRandom } from '../../../platform/random.js';
 import { PREVIEW_LABEL } from '../../../specs/labels.js';
 import { createRequest } from './container-config.js';
-import { TASK_ID_LABEL, type DockerController } from './controller.js';
+import type { DockerController } from './controller.js';
 import { DockerExecutor } from '../executor.js';
 import { FakeEngine, type Container, type Mishap } from '../engine/fake-engine.test-helper.js';
 

@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises';
 import {
   containerSpec,
   logSelection,
+  TASK_ID_LABEL,
   TemporaryError,
   volumeMounts,
   type AccessAction,
@@ -69,8 +70,6 @@ import { writeRoutes } from './proxy-folder.js';
 import { containerStatusOf, failureOf, hasEnded, healthOf, portStatusOf } from './status.js';
 import { StepRunner } from './step-runner.js';
 import { TaskNetworks } from '../networks/task-networks.js';
-
-export const TASK_ID_LABEL = 'com.docker.swarm.task.id';
 
 /** How often `logs --follow` retries while the engine is unreachable. */
 const LOG_RETRY_MS = 500;
