@@ -343,17 +343,26 @@ describe('networks', () => {
     expect(await post({ Name: 'blue' })).toMatchObject({ status: 409 });
   });
 
-  test('of a plugin are created in the engine, and an error suggests overlay', async () => {
+  test('of a plugin are created in the engine', async () => {
     const body = { Name: 'new', Driver: 'weave' };
     const [world] = await withNetworks({
       'POST /networks/create': { Id: 'aa66' },
       'GET /networks/aa66': { Scope: 'local' },
     });
     expect(await world.post('/networks/create', body)).toMatchObject({ status: 201, body: { Id: 'aa66' } });
-    const [other] = await withNetworks({ 'POST /networks/create': ApiError.ofStatus(500, 'not a swarm manager') });
-    expect(await other.post('/networks/create', body)).toMatchObject({
+  });
+
+  test.each([
+    [
+      'This node is not a swarm manager. Use "docker swarm init"',
+      /^network driver weave is not supported in swarm mode.* overlay$/,
+    ],
+    ['the plugin is out of addresses', /^the plugin is out of addresses$/],
+  ])('of a plugin are refused for the true reason if the engine says: %s', async (said, message) => {
+    const [world] = await withNetworks({ 'POST /networks/create': ApiError.ofStatus(500, said) });
+    expect(await world.post('/networks/create', { Name: 'new', Driver: 'weave' })).toMatchObject({
       status: 500,
-      body: { message: expect.stringMatching(/^not a swarm manager \(weave is a plugin, .* use overlay\)$/) },
+      body: { message: expect.stringMatching(message) },
     });
   });
 

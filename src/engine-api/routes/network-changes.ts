@@ -63,18 +63,21 @@ async function createNetwork(context: RouteContext, request: HttpRequest): Promi
 async function createByPlugin(machine: MachineEngine, request: HttpRequest, driver: string): Promise<HttpAnswer> {
   const body: unknown = JSON.parse(new TextDecoder().decode(await request.body()));
   const { version, signal } = request;
-  const remedy = `${driver} is a plugin, and plugins can only create local networks: across nodes, use overlay`;
+  const unsupported = new ApiError(
+    'system',
+    `network driver ${driver} is not supported in swarm mode, because it is a plugin with global scope: across nodes, use overlay`,
+  );
   const created = await machine
     .json<{ readonly Id: string }>({ method: 'POST', path: '/networks/create', body, version }, signal)
     .catch((error: unknown) => {
-      if (!(error instanceof ApiError) || error.status !== 500) throw error;
-      throw new ApiError('system', `${error.message} (${remedy})`);
+      // The engine leaves such a network to its own swarm mode, which is off. Only its text says so.
+      throw error instanceof ApiError && error.message.includes('not a swarm manager') ? unsupported : error;
     });
   const path = `/networks/${created.Id}`;
   const { Scope } = await machine.json<{ readonly Scope?: string }>({ method: 'GET', path }, signal);
   if (Scope !== 'global') return jsonResponse(201, created);
   await machine.json({ method: 'DELETE', path }, signal);
-  throw new ApiError('system', `network plugins with global scope are not supported in swarm mode (${remedy})`);
+  throw unsupported;
 }
 
 async function checkNetworkName(context: RouteContext, request: HttpRequest, name: string): Promise<void> {
