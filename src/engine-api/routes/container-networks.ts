@@ -167,7 +167,8 @@ async function connect(context: RouteContext, machine: MachineEngine, request: H
   const networks = await localNetworks(machine, request);
   if (body?.Container === undefined || findLocal(networks, name)) return passOn(request);
   const container = await inspect(machine, request, body.Container);
-  const copy = findCopies(networks, name).find((one) => hasNetwork(container, one));
+  const found = findCopy(networks, name);
+  const copy = found !== undefined && hasNetwork(container, found) ? found : undefined;
   checkUnconnected(container, copy);
   const { Id: containerId } = container;
   const joined = await join(context, attachments, request, {
@@ -218,10 +219,7 @@ async function leave(machine: MachineEngine, request: HttpRequest, copy: string,
 async function disconnect(machine: MachineEngine, request: HttpRequest): Promise<HttpAnswer> {
   const given = request.params['id'] ?? '';
   const networks = await localNetworks(machine, request);
-  const copies = findLocal(networks, given) ? [] : findCopies(networks, given);
-  const named = copies.length > 1 ? (await parsed<ConnectBody>(request))?.Container : undefined;
-  const container = named === undefined ? undefined : await inspect(machine, request, named);
-  const copy = copies.find((one) => container !== undefined && hasNetwork(container, one)) ?? copies[0];
+  const copy = findLocal(networks, given) ? undefined : findCopy(networks, given);
   if (copy === undefined) return passOn(request);
   return passOn(request, { path: `/networks/${encodeURIComponent(copy.Name)}/disconnect` });
 }
@@ -274,10 +272,11 @@ function findLocal(networks: readonly MachineNetwork[], given: string): boolean 
   return networks.some((network) => isMeant(network) && network.Labels?.[NETWORK_COPY_LABEL] === undefined);
 }
 
-/** The engine's copies of the swarm network with this name or start of its id. After an upgrade it may have two. */
-function findCopies(networks: readonly MachineNetwork[], given: string): readonly MachineNetwork[] {
-  return networks.filter(
-    ({ Labels }) => Labels?.[NETWORK_COPY_LABEL]?.startsWith(given) === true || Labels?.[NETWORK_NAME_LABEL] === given,
+/** The engine's copy of the swarm network with this name, or else with this start of its id. */
+function findCopy(networks: readonly MachineNetwork[], given: string): MachineNetwork | undefined {
+  return (
+    networks.find(({ Labels }) => Labels?.[NETWORK_NAME_LABEL] === given) ??
+    networks.find(({ Labels }) => Labels?.[NETWORK_COPY_LABEL]?.startsWith(given))
   );
 }
 

@@ -5,7 +5,7 @@ import type { RouteContext } from './context.js';
 /** Time for the leader's answer. It covers an election. */
 const LEADER_MS = 5_000;
 
-/** Asks through the agent's session, as a worker has to. Undefined if the leader is out of reach, stock. */
+/** Asks through the agent's session, as a worker has to. Undefined if the leader is out of reach, or stock. */
 export async function askLeader<T>(
   { node, log }: RouteContext,
   signal: AbortSignal,

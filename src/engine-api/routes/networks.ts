@@ -129,7 +129,7 @@ export async function resolveNetworks(
     }),
   );
   if (spec.task.networks.length === 0) return { ...spec, networks };
-  // This list has no effect, but leaders of earlier releases accept only ids of existing networks in it.
+  // This list has no effect, but clients that read it expect ids of existing networks.
   const beside = spec.networks.flatMap((attachment) => {
     const network = find(attachment.target);
     return network === undefined ? [] : [{ ...attachment, target: network.id }];

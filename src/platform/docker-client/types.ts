@@ -82,7 +82,6 @@ export interface ContainerInspect {
     readonly Healthcheck?: HealthSettings;
   };
   readonly HostConfig?: {
-    readonly CpuShares?: number;
     readonly Dns?: readonly string[] | null;
     readonly LogConfig?: { readonly Type?: string };
     readonly NetworkMode?: string;

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect } from 'vitest';
 
@@ -126,23 +126,6 @@ requires(PROXY_LAB)('a preview beside production on a small node', () => {
     expect(await containerOf('shop')).toBe(production);
     expect(await inspect('shop', 'HostConfig.CpuShares')).toBe(0);
     expect(await inspect(`${PREVIEW}_spin`, 'HostConfig.CpuShares')).toBe(16);
-  });
-
-  step('limits a container that runs without the limits, as after an upgrade, and keeps it', async () => {
-    const service = `${PREVIEW}_web`;
-    const container = await containerOf(service);
-    const score = `/proc/${await inspect(service, 'State.Pid')}/oom_score_adj`;
-    const body = { CpuShares: 1024, PidsLimit: 5_000 };
-    await swarm.manager.dockerd.engine.json('POST', `/containers/${container}/update`, { body });
-    await writeFile(score, '500');
-    expect(await inspect(service, 'HostConfig.PidsLimit')).toBe(5_000);
-    await swarm.manager.swarmd.kill();
-    await swarm.manager.swarmd.start();
-    await eventually(async () => expect(await readFile(score, 'utf8')).toBe('1000\n'), HEAVY);
-    expect([await inspect(service, 'HostConfig.CpuShares'), await inspect(service, 'HostConfig.PidsLimit')]).toEqual([
-      16, 1024,
-    ]);
-    expect(await containerOf(service)).toBe(container);
   });
 
   step('gets the memory limit of its grant with the next deployment', async () => {

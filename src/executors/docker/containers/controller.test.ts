@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-import { TASK_ID_LABEL, TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
+import { TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
 import {
   LogSubscriptionOptionsSchema,
   Mount_Type,
@@ -134,23 +134,6 @@ describe('a preview', () => {
     expect(createRequest(previewWith({ pidsLimit, oomScoreAdj: -1000n }), { boundFiles: [] })).toMatchObject({
       HostConfig: { OomScoreAdj: 1000, CpuShares: 16, PidsLimit },
     });
-  });
-
-  it('is limited while it runs if an earlier release has started it', async () => {
-    const task = previewWith({});
-    const own = executor.controller(task, DEPENDENCIES);
-    const labels = { [TASK_ID_LABEL]: task.id };
-    engine.containers.set(taskName(task), { status: 'running', labels, networks: {} });
-    const updated = Promise.withResolvers<string>();
-    engine.mishap = ({ url = '' }) => {
-      if (url.endsWith('/update')) updated.resolve(url);
-      return false;
-    };
-    const life = new AbortController();
-    const waiting = own.wait(life.signal).catch(() => undefined);
-    expect(await updated.promise).toContain(taskName(task));
-    life.abort(canceled('the test'));
-    await waiting;
   });
 });
 

@@ -42,7 +42,6 @@ import { makeDirectories } from '../../../platform/storage/make-directory.js';
 import { pathExists } from '../../../platform/storage/path-exists.js';
 import type { SentPart, TunnelPart } from '../../../rpc/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
-import { isPreviewTask } from '../../../specs/labels.js';
 import { portCheck, type PortCheck } from './awaited-ports.js';
 import { hasBoundFiles, removeBoundFiles, StandInFiles, writeBoundFiles } from './bound-files.js';
 import { ContainerAccess, copiedPath, errorOutput } from './container-access.js';
@@ -65,7 +64,6 @@ import { checkMounts, checkMountVersions, uncreatedSources, volumeRequests } fro
 import { networkMode } from '../networks/networks.js';
 import { OneOffClient } from './one-off-client.js';
 import { endpointIn } from '../networks/overlay-copy.js';
-import { limitRunningPreview } from './preview-limits.js';
 import { writeRoutes } from './proxy-folder.js';
 import { containerStatusOf, failureOf, hasEnded, healthOf, portStatusOf } from './status.js';
 import { StepRunner } from './step-runner.js';
@@ -146,8 +144,6 @@ export class DockerController implements Controller {
   async wait(signal: AbortSignal): Promise<void> {
     await this.#checkRights(signal);
     await this.#networks.restore(signal);
-    if (isPreviewTask(this.#task.spec))
-      await limitRunningPreview(this.#task, await this.#find(signal), this.#engine, signal);
     await this.#releasingOnFailure(this.#watch('end', signal), signal);
     await this.#release();
   }
