@@ -2,7 +2,7 @@ import { create, type DescMessage, type MessageInitShape, type MessageShape } fr
 import { describe, expect, it } from 'vitest';
 
 import { NodeSchema, ServiceSchema, TaskSchema, TaskState, type TaskSpecSchema } from '../api/index.js';
-import { DirtyCheck } from './task-dirty.js';
+import { DirtyCheck, sameTaskSpec } from './task-dirty.js';
 
 type Init<S extends DescMessage> = Exclude<MessageInitShape<S>, MessageShape<S>>;
 type SpecInit = Init<typeof TaskSpecSchema>;
@@ -44,6 +44,19 @@ describe('a task', () => {
     });
     expect(new DirtyCheck().isDirty(service(using('s1', 'db.v1')), task(using('s1', 'db')), node)).toBe(false);
     expect(new DirtyCheck().isDirty(service(using('s2', 'db')), task(using('s1', 'db')), node)).toBe(true);
+  });
+
+  it('is up to date when its mounts are only in another order, as the docker command sorts them', () => {
+    const mounting = (...mounts: string[]): SpecInit => ({
+      runtime: {
+        case: 'container',
+        value: { mounts: mounts.map(([source = '', target = '']) => ({ source, target })) },
+      },
+    });
+    const old = task(mounting('a1', 'b2'));
+    expect(new DirtyCheck().isDirty(service(mounting('b2', 'a1')), old, node)).toBe(false);
+    expect(sameTaskSpec(service(mounting('b2', 'a1')).spec?.task, old.spec)).toBe(true);
+    expect(new DirtyCheck().isDirty(service(mounting('b1', 'a2')), old, node)).toBe(true);
   });
 
   it('is dirty when a field of a newer version differs', () => {

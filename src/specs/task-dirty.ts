@@ -17,7 +17,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { cachedIfFrozen, isSwarmError } from '../base/index.js';
+import { cachedIfFrozen, compareTexts, isSwarmError } from '../base/index.js';
 import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
 import { keptMountsOf, withKeptMounts } from './kept-mounts.js';
 import { meetsNeeds, needsOf } from './needs.js';
@@ -97,10 +97,15 @@ export function sameConstraints(one: TaskSpec | undefined, other: TaskSpec | und
   return one?.placement === other?.placement || text(one) === text(other);
 }
 
-/** Whether two task specs are equal but for the pin and kept mounts. Cheap for the same object. */
+/** Like {@link equalTaskSpecs}, but the order of the mounts does not count. */
 export function sameTaskSpec(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
+  return one === other || equalTaskSpecs(one && withSortedMounts(one), other && withSortedMounts(other));
+}
+
+/** Whether two task specs are equal but for the pin and kept mounts. Cheap for the same object. */
+export function equalTaskSpecs(one: TaskSpec | undefined, other: TaskSpec | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
-  if (pinOf(one) !== pinOf(other)) return sameTaskSpec(pinnedTask(one, ''), pinnedTask(other, ''));
+  if (pinOf(one) !== pinOf(other)) return equalTaskSpecs(pinnedTask(one, ''), pinnedTask(other, ''));
   return one === other || equals(TaskSpecSchema, withKeptMounts(one, []), withKeptMounts(other, []), STRICT);
 }
 
@@ -124,6 +129,10 @@ function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
   if (pinOf(given) !== '' || pinOf(actual) !== '') return compare(pinnedTask(given, ''), pinnedTask(actual, ''));
   if (keptMountsOf(given).length + keptMountsOf(actual).length > 0)
     return compare(withKeptMounts(given, []), withKeptMounts(actual, []));
+  return compareExactly(withSortedMounts(given), withSortedMounts(actual));
+}
+
+function compareExactly(given: TaskSpec, actual: TaskSpec): SpecDifference {
   if (equals(TaskSpecSchema, given, actual, STRICT)) return EQUAL;
   const wanted = withNamesOf(actual, given);
   if (wanted !== given && equals(TaskSpecSchema, wanted, actual, STRICT)) return EQUAL;
@@ -134,6 +143,13 @@ function compare(given: TaskSpec, actual: TaskSpec): SpecDifference {
       equals(TaskSpecSchema, { ...wanted, placement: actual.placement }, actual, STRICT),
     equalButPullOptions: equals(TaskSpecSchema, withPullOptionsOf(actual, wanted), actual, STRICT),
   };
+}
+
+/** Engines ignore the order of mounts, and `docker service update` changes it without being asked. */
+function withSortedMounts(spec: TaskSpec): TaskSpec {
+  if (spec.runtime.case !== 'container' || spec.runtime.value.mounts.length < 2) return spec;
+  const mounts = spec.runtime.value.mounts.toSorted((a, b) => compareTexts(a.target, b.target));
+  return { ...spec, runtime: { case: 'container', value: { ...spec.runtime.value, mounts } } };
 }
 
 /**

@@ -18,7 +18,7 @@ import { refusal } from '../../base/index.js';
 import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
 import { keptMountsOf, withKeptMounts } from '../../specs/kept-mounts.js';
 import { hasStopPhase } from '../../specs/stops.js';
-import { sameTaskSpec } from '../../specs/task-dirty.js';
+import { equalTaskSpecs } from '../../specs/task-dirty.js';
 import { unimplemented } from './errors.js';
 
 /** Refuses a new mode or name. The deprecated list of networks may change only with the template's, or by force. */
@@ -101,5 +101,5 @@ function nextRun(service: Service, nowMs: number): Service {
 /** Reuses the old task template when the new one is equal, so that tasks keep sharing one object. */
 function sharing(spec: ServiceSpec, old: ServiceSpec | undefined): ServiceSpec {
   const task = old?.task && withKeptMounts(old.task, keptMountsOf(spec.task));
-  return task !== undefined && sameTaskSpec(task, spec.task) ? { ...spec, task } : spec;
+  return task !== undefined && equalTaskSpecs(task, spec.task) ? { ...spec, task } : spec;
 }
