@@ -127,7 +127,7 @@ function templateContext(task: Task, node: NodeDescription | undefined): Struct 
     Task: new Struct('struct { ID string; Name string; Slot string }', {
       ID: toGoString(task.id),
       Name: toGoString(taskName(task)),
-      Slot: toGoString(task.slot === 0n ? task.nodeId : task.slot.toString()),
+      Slot: toGoString(task.slot === 0n && task.hasSlotZero !== true ? task.nodeId : task.slot.toString()),
     }),
   });
 }

@@ -27,6 +27,7 @@ import { isPerNode, jobIteration } from './mode.js';
  */
 export class TaskFactory {
   readonly #template: Task;
+  readonly #isReplicatedJob: boolean;
 
   constructor(
     service: Service,
@@ -35,6 +36,7 @@ export class TaskFactory {
     private readonly random: Random,
   ) {
     const iteration = jobIteration(service);
+    this.#isReplicatedJob = service.spec?.mode.case === 'replicatedJob';
     this.#template = {
       ...create(TaskSchema, { serviceId: service.id, specVersion: service.specVersion }),
       ...(iteration === undefined ? {} : { jobIteration: create(VersionSchema, { index: iteration }) }),
@@ -64,6 +66,7 @@ export class TaskFactory {
       slot: place.slot,
       nodeId: place.nodeId,
       desiredState,
+      ...(this.#isReplicatedJob && place.slot === 0n && { hasSlotZero: true }),
     };
   }
 }
