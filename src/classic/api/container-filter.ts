@@ -1,6 +1,6 @@
 import { invalid } from '../../base/index.js';
 import { Filters } from '../../engine-api/index.js';
-import type { ContainerRecord, Engine, EngineView, ImageRecord } from '../model/index.js';
+import { mountsOf, type ContainerRecord, type Engine, type EngineView, type ImageRecord } from '../model/index.js';
 import type { At, Cluster } from '../cluster/types.js';
 import { healthWord, stateWord } from './container-status.js';
 import { nameTest, type NameTest } from './name-filter.js';
@@ -100,13 +100,6 @@ function volumeTest(values: readonly string[]): ContainerTest {
         (value) => value === Destination || (Name !== undefined && [Name, `${view.name}/${Name}`].includes(value)),
       ),
     );
-}
-
-/** The container's mounts, as its engine lists them. */
-export function mountsOf({
-  summary,
-}: ContainerRecord): readonly { readonly Name?: string; readonly Destination?: string }[] {
-  return (summary['Mounts'] ?? []) as readonly { readonly Name?: string; readonly Destination?: string }[];
 }
 
 function networkTest(values: readonly string[]): ContainerTest {

@@ -1,7 +1,6 @@
 import { Filters, jsonResponse, looseBoolean, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
 import type { At, Cluster } from '../cluster/types.js';
-import type { VolumeRecord } from '../model/index.js';
-import { mountsOf } from './container-filter.js';
+import { mountsOf, type VolumeRecord } from '../model/index.js';
 import { ask, type ApiContext } from './context.js';
 import { readObject } from './exchange.js';
 import { nameTest } from './name-filter.js';

@@ -10,6 +10,9 @@ import { FakeNetworks } from './fake-networks.test-helper.js';
 import { refuse, type FakeRoute, type FakeWorld } from './fake-route.test-helper.js';
 import { FakeVolumes } from './fake-volumes.test-helper.js';
 
+/** All engines start with the same image. */
+const BUSYBOX_ID = `sha256:${'b5'.repeat(32)}`;
+
 export interface FakeEngineOptions {
   readonly clock: Clock;
   readonly name?: string;
@@ -97,7 +100,7 @@ export class FakeEngine {
     for (const part of [this.containers, this.images, this.networks, this.volumes]) {
       for (const [path, route] of Object.entries(part.routes())) this.#route(path, route);
     }
-    this.images.add('busybox:latest');
+    this.images.add('busybox:latest', {}, BUSYBOX_ID);
   }
 
   get isReachable(): boolean {

@@ -6,6 +6,8 @@ interface FakeImage {
   readonly tags: Set<string>;
   readonly labels: Readonly<Record<string, string>>;
   readonly createdMs: number;
+  /** Such as `nginx@sha256:…`, if it was pulled. */
+  readonly digests: Set<string>;
 }
 
 /** The images of a fake engine, and those that it can pull. */
@@ -20,9 +22,8 @@ export class FakeImages {
   }
 
   /** Adds an image. @returns its id, `sha256:…`. */
-  add(name: string, labels: Readonly<Record<string, string>> = {}): string {
-    const id = `sha256:${this.#world.newId()}`;
-    this.all.set(id, { id, tags: new Set(), labels, createdMs: this.#world.clock.nowMs() });
+  add(name: string, labels: Readonly<Record<string, string>> = {}, id = `sha256:${this.#world.newId()}`): string {
+    this.all.set(id, { id, tags: new Set(), digests: new Set(), labels, createdMs: this.#world.clock.nowMs() });
     this.tag(id, name);
     return id;
   }
@@ -36,7 +37,7 @@ export class FakeImages {
   find(text: string): FakeImage | undefined {
     const all = [...this.all.values()];
     return (
-      all.find(({ tags }) => tags.has(tagged(text))) ??
+      all.find(({ tags, digests }) => tags.has(tagged(text)) || digests.has(text)) ??
       all.find(({ id }) => id.startsWith(text) || id.startsWith(`sha256:${text}`))
     );
   }
@@ -112,11 +113,11 @@ function tagged(name: string): string {
   return /:[^/]*$/.test(name) ? name : `${name}:latest`;
 }
 
-function print({ id, tags, labels, createdMs }: FakeImage): Record<string, unknown> {
+function print({ id, tags, digests, labels, createdMs }: FakeImage): Record<string, unknown> {
   return {
     Id: id,
     RepoTags: tags.size === 0 ? ['<none>:<none>'] : [...tags],
-    RepoDigests: null,
+    RepoDigests: digests.size === 0 ? null : [...digests],
     ParentId: '',
     Created: Math.floor(createdMs / 1000),
     Size: 1_000_000,

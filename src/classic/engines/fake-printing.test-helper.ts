@@ -46,7 +46,7 @@ export function summary(container: FakeContainer, names: readonly string[], nowM
     Status: statusText(container, nowMs),
     HostConfig: { NetworkMode: hostConfig.NetworkMode },
     NetworkSettings: { Networks: networks },
-    Mounts: [],
+    Mounts: mounts(container),
   };
 }
 
@@ -80,7 +80,7 @@ export function details(container: FakeContainer, nowMs: number): Record<string,
     Driver: 'overlay2',
     HostConfig: hostConfig,
     Config: config,
-    Mounts: [],
+    Mounts: mounts(container),
     NetworkSettings: { Ports: ports, Networks: networks },
   };
 }
@@ -96,4 +96,19 @@ function statusText({ status, startedMs, finishedMs, exitCode, health }: FakeCon
   if (status === 'paused') return `Up ${since(startedMs)} (Paused)`;
   if (health === undefined) return `Up ${since(startedMs)}`;
   return `Up ${since(startedMs)} (${health === 'starting' ? 'health: starting' : health})`;
+}
+
+/** The named volumes of `Binds` and `Mounts`, and the anonymous ones of `Volumes`. */
+function mounts({ id, config, hostConfig }: FakeContainer): readonly object[] {
+  const requested = (hostConfig['Mounts'] ?? []) as readonly { readonly Source: string; readonly Target: string }[];
+  const pairs = [
+    ...((hostConfig['Binds'] ?? []) as readonly string[]).map((bind) => bind.split(':')),
+    ...requested.map(({ Source, Target }) => [Source, Target]),
+    ...Object.keys(config['Volumes'] ?? {}).map((target) => [id, target]),
+  ];
+  return pairs.map(([source = '', Destination]) =>
+    source.startsWith('/')
+      ? { Type: 'bind', Source: source, Destination }
+      : { Type: 'volume', Name: source, Destination },
+  );
 }

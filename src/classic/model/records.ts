@@ -82,6 +82,14 @@ export interface ContainerRecord {
   readonly details: ContainerDetails;
 }
 
+/** An entry of a container's `Mounts`. Only volumes have a name, and the oldest engines give no type. */
+export type MountRecord = Readonly<Partial<Record<'Type' | 'Name' | 'Driver' | 'Destination', string>>>;
+
+/** The container's mounts, as its engine lists them. */
+export function mountsOf({ summary }: ContainerRecord): readonly MountRecord[] {
+  return (summary['Mounts'] ?? []) as readonly MountRecord[];
+}
+
 /** An image in `GET /images/json`; other fields are kept. */
 export interface ImageRecord {
   readonly Id: string;

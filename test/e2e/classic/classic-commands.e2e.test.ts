@@ -322,9 +322,23 @@ requires(NEEDS)('classic Swarm with two engines', () => {
     const docker = lab.cli(installedClis()[0]?.path ?? '', manager);
     const where = (): Promise<string> => docker.ok(['ps', '--filter', 'name=movable', '--format', '{{.Names}}']);
     const run = ['run', '-d', '--name', 'movable', '-e', 'reschedule:on-node-failure'];
+    // Each engine may have imported its own busybox.
+    const archive = join(lab.makeDirectory(), 'busybox.tar');
+    await docker.ok(['save', '--output', archive, 'busybox']);
+    await docker.ok(['load', '--input', archive]);
     await docker.ok([...run, 'busybox', 'sleep', '1000']);
     const [from = ''] = (await where()).split('/');
-    expect(await docker.engine.json('POST', `/engines/${from}/drain`)).toEqual({ Moved: ['movable'], Stayed: [] });
+    const beside = ['run', '-d', '-e', 'reschedule:on-node-failure', '-e', `constraint:node==~${from}`, ...HOST];
+    await docker.ok([...beside, '--name', 'keeper', '--volume', 'rows:/db', 'busybox', 'sleep', '1000']);
+    await docker.ok(['commit', 'movable', 'only-here']);
+    await docker.ok([...beside, '--name', 'built', 'only-here', 'sleep', '1000']);
+    const drained = await docker.engine.json<{ Moved: string[]; Stayed: object[] }>('POST', `/engines/${from}/drain`);
+    expect(drained.Moved).toEqual(['movable']);
+    expect(drained.Stayed).toEqual([
+      { Name: 'keeper', Reason: expect.stringContaining('its volume at /db would stay behind') },
+      { Name: 'built', Reason: expect.stringContaining('no other engine has the same one') },
+    ]);
+    await docker.ok(['rm', '--force', 'keeper', 'built']);
     expect(await where()).toBe(`${from === 'n1' ? 'n2' : 'n1'}/movable`);
     expect(await docker.ok(['run', '--rm', ...HOST, 'busybox', 'true'])).toBe('');
     expect(await docker.engine.json('GET', '/engines')).toContainEqual(

@@ -25,7 +25,7 @@ interface Listed {
   readonly NetworkSettings: { readonly Networks: Readonly<Record<string, unknown>> };
 }
 
-requires({ root: true, dockerd: true, netns: true })('a container with a reschedule policy', () => {
+requires({ root: true, dockerd: true, netns: true, cli: true })('a container with a reschedule policy', () => {
   const lab = useLab();
   const stop = new AbortController();
   const deps = { clock: new SystemClock(), random: new CryptoRandom(), log: SILENT_LOGGER };
@@ -76,6 +76,12 @@ requires({ root: true, dockerd: true, netns: true })('a container with a resched
         return `${address}:${PORT}`;
       }),
     );
+    // Each engine may have imported its own busybox, and a container moves only to the same image.
+    const archive = `${lab.makeDirectory()}/busybox.tar`;
+    for (const [at, dockerd] of [...dockerds.values()].entries()) {
+      const command = at === 0 ? ['save', 'busybox', '--output'] : ['load', '--input'];
+      await lab.cli(installedClis()[0]?.path ?? '', dockerd).ok([...command, archive]);
+    }
     if (store !== undefined) {
       const fabric = { Name: 'fabric', Driver: 'overlay' };
       await dockerds.get('first')?.engine.json('POST', '/networks/create', { body: fabric });

@@ -246,7 +246,7 @@ export class Containers {
     } catch (error) {
       if (!isSwarmError(error, Code.NOT_FOUND) || !(await this.#lacksImage(engine, image, signal))) throw error;
     }
-    await this.#pull(engine, image, call, signal);
+    await this.pull(engine, image, call, signal);
     const [answer] = await Promise.all([
       engine.api.json<CreateAnswer>(create, signal),
       engine.refresh('images').catch(() => undefined),
@@ -265,7 +265,13 @@ export class Containers {
     }
   }
 
-  async #pull(engine: Engine, image: string, { auth, platform }: CreateCall, signal: AbortSignal): Promise<void> {
+  /** @throws PullError if the engine cannot get the image. */
+  async pull(
+    engine: Engine,
+    image: string,
+    { auth, platform }: Pick<CreateCall, 'auth' | 'platform'>,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { repository, version } = parseImageName(image);
     const query = { fromImage: repository, tag: version === '' ? 'latest' : version, platform };
     const headers = auth === undefined ? {} : { 'X-Registry-Auth': auth };
@@ -301,7 +307,7 @@ export class Containers {
 }
 
 /** The chosen engine cannot get the image. */
-class PullError extends SwarmError {}
+export class PullError extends SwarmError {}
 
 interface CreateAnswer {
   readonly Id: string;

@@ -3,6 +3,7 @@ import { isRescheduled } from '../../placement/index.js';
 import { referencesOf } from '../containers/references.js';
 import { hasTakenOver, isRunning, type Inventory } from '../look-up/inventory.js';
 import type { At } from '../types.js';
+import { tieToEngine } from './volumes.js';
 
 /** What to do about containers of one engine. */
 export type Action =
@@ -62,6 +63,12 @@ function decideMoves(own: readonly At<ContainerRecord>[]): readonly Action[] {
   const moving = new Map(own.filter(({ it }) => isMovable(it)).map((at) => [at.it.id, at]));
   const needs = needsOf([...moving.values()], own);
   const staying: Action[] = [];
+  for (const [id, container] of moving) {
+    const reason = tieToEngine(container);
+    if (reason === undefined) continue;
+    staying.push({ kind: 'stay', container, reason });
+    moving.delete(id);
+  }
   // Each round finds the containers that depend on those found in the last one.
   for (let isSettled = false; !isSettled; ) {
     isSettled = true;

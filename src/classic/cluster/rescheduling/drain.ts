@@ -23,6 +23,7 @@ export async function drain(
       `node ${name} cannot be reached: its containers are rescheduled as those of a failed node`,
     );
   }
+  await engine.completeNew();
   const moved: string[] = [];
   const stayed: { readonly name: string; readonly reason: string }[] = [];
   for (const it of engine.view.containers.values()) {

@@ -19,6 +19,8 @@ import type { Placer } from '../placer.js';
 import type { At } from '../types.js';
 import { copyOf, type Copy } from './copy.js';
 import { originOf } from './origin.js';
+import { imageNameAt, lackOfImage, mayGetImage } from './same-image.js';
+import { volumeLackedBy } from './volumes.js';
 
 /** Timeout for an engine that releases the addresses of a dead one. */
 const DISCONNECT_MS = 10_000;
@@ -66,7 +68,15 @@ export class Mover {
     try {
       const target = this.#choose(group);
       try {
-        for (const container of group) await this.#moveOne(container, target, signal);
+        // Nothing moves until the image of each is known to be the same there.
+        const { containers } = this.#deps;
+        const planned = await Promise.all(
+          group.map(async (container) => ({
+            container,
+            image: await imageNameAt(target, container, containers, signal),
+          })),
+        );
+        for (const { container, image } of planned) await this.#moveOne(container, image, target, signal);
         for (const id of ids) this.#refused.delete(id);
       } catch (error) {
         for (const id of ids) this.#refused.set(id, (this.#refused.get(id) ?? new Set()).add(target.view.addr));
@@ -100,8 +110,7 @@ export class Mover {
   }
 
   /**
-   * Removes an obsolete container. If it ever ran, its volumes are kept, because the replacement does not have their
-   * data.
+   * Removes an obsolete container. If it ever ran, its volumes are kept.
    */
   async remove({ engine, it }: At<ContainerRecord>, signal: AbortSignal): Promise<void> {
     const query = { force: true, v: !hasStarted(it) };
@@ -114,7 +123,7 @@ export class Mover {
     this.#deps.inventory.isGone(it.id);
   }
 
-  async #moveOne(container: At<ContainerRecord>, target: Engine, signal: AbortSignal): Promise<void> {
+  async #moveOne(container: At<ContainerRecord>, image: string, target: Engine, signal: AbortSignal): Promise<void> {
     const { engine: from, it } = container;
     const { containers, inventory, log } = this.#deps;
     const isThere = from.view.state === 'healthy';
@@ -122,7 +131,7 @@ export class Mover {
     const keepsAddress = (network: NetworkRecord): boolean =>
       isShared(network) ? (freed?.has(network.Id) ?? true) : hasSameSubnets(network, target);
     const copy = this.#copyOf(container, keepsAddress);
-    const { id } = await containers.create({ ...copy, engine: target }, signal);
+    const { id } = await containers.create({ ...copy, body: { ...copy.body, Image: image }, engine: target }, signal);
     const record = await target.refreshContainer(id);
     if (record === undefined) throw new SwarmError(Code.ABORTED, `the new container ${id} has gone`);
     const moved = { engine: target, it: record };
@@ -160,7 +169,7 @@ export class Mover {
     await container.engine.refreshContainer(container.it.id);
   }
 
-  /** The best engine for the whole group that has its networks; engines that refused it come last. */
+  /** The best engine for the whole group that has its networks, volumes and images; engines that refused it come last. */
   #choose(group: readonly At<ContainerRecord>[]): Engine {
     const { engines, placer } = this.#deps;
     const orders = group.map((container) => this.#orderOf(container));
@@ -170,7 +179,8 @@ export class Mover {
     if (others.length > 0 && missing !== undefined) {
       throw refusal(`no other engine has the network ${missing.name}: create it there`);
     }
-    const able = others.filter(({ view }) => networks.every((network) => hasNetwork(view, network)));
+    const connected = others.filter(({ view }) => networks.every((network) => hasNetwork(view, network)));
+    const able = group.reduce(withFilesOf, connected);
     const refused = new Set(group.flatMap(({ it }) => [...(this.#refused.get(it.swarmId) ?? [])]));
     const fresh = able.filter(({ view }) => !refused.has(view.addr));
     const requests = orders.map(({ request }) => request);
@@ -242,4 +252,18 @@ function hasSameSubnets(network: NetworkRecord, { view }: Engine): boolean {
   const subnets = (one: NetworkRecord | undefined): string =>
     JSON.stringify((one?.['IPAM'] as { readonly Config?: unknown } | undefined)?.Config ?? null);
   return subnets(other) === subnets(network);
+}
+
+/** The engines on which the container would have the same volumes and image. Refuses if that leaves none. */
+function withFilesOf(engines: readonly Engine[], container: At<ContainerRecord>): Engine[] {
+  const [first] = engines;
+  if (first === undefined) return [];
+  const withVolumes = engines.filter(({ view }) => volumeLackedBy(view, container) === undefined);
+  if (withVolumes.length === 0) {
+    const name = volumeLackedBy(first.view, container);
+    throw refusal(`no other engine has the same volume ${name}: create it there, with the same driver and options`);
+  }
+  const withImage = withVolumes.filter((engine) => mayGetImage(engine, container));
+  if (withImage.length === 0) throw lackOfImage(container);
+  return withImage;
 }

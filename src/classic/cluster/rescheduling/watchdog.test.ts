@@ -1,5 +1,8 @@
 import { describe, expect, it } from 'vitest';
 
+import type { FakeEngine } from '../../engines/fake-engine.test-helper.js';
+import type { HostConfig } from '../../model/index.js';
+import type { CreateBody } from '../types.js';
 import { ClusterWorld, KNOWN_DEAD_MS, NEVER } from '../cluster-world.test-helper.js';
 import { ORIGIN_LABEL } from './origin.js';
 
@@ -189,5 +192,78 @@ describe('an engine that is drained', () => {
     expect(stayed).toEqual([{ name: 'web', reason: 'broken' }]);
     expect(world.running).toEqual([`${home}/web`]);
     expect([...other.containers.all.values()]).toEqual([]);
+  });
+});
+
+describe.each(['drained', 'dead'])('a container of a %s engine', (fate) => {
+  const NFS = { Driver: 'local', Options: { type: 'nfs', o: 'addr=nas', device: ':/data' } };
+  const DIGEST = `app@sha256:${'d'.repeat(64)}`;
+  const AT_HOME = ['constraint:node==~n1'];
+
+  /** Runs `web` on n1, and takes that engine away. */
+  async function afterLoss(body: Partial<CreateBody>, prepare: (home: FakeEngine, other: FakeEngine) => void) {
+    await using world = await ClusterWorld.begin({ engines: { n1: {}, n2: {} } });
+    const [home, other] = [world.fake('n1'), world.fake('n2')];
+    prepare(home, other);
+    world.lead();
+    for (const engine of world.engines.active)
+      await world.wait(Promise.all([engine.refresh('images'), engine.refresh('volumes')]));
+    expect(await world.run('web', { ...body, Env: AT_HOME })).toBe('n1');
+    const drained = fate === 'drained' ? await world.wait(world.cluster.drain('n1', NEVER)) : home.stop();
+    await world.clock.advance(KNOWN_DEAD_MS);
+    const [copy] = other.containers.all.values();
+    home.start();
+    await world.clock.advance(KNOWN_DEAD_MS);
+    expect(world.running).toEqual([copy === undefined ? 'n1/web' : 'n2/web']);
+    return { copy, stayed: drained?.stayed.map(({ reason }) => reason) };
+  }
+  const stays = (reason: string) => ({
+    copy: undefined,
+    stayed: fate === 'drained' ? [expect.stringContaining(reason)] : undefined,
+  });
+  const put = ({ volumes }: FakeEngine, fields: object) =>
+    volumes.all.set('data', { ...volumes.add('data'), ...fields });
+
+  it.each<[string, Partial<CreateBody>, object, object | undefined, string]>([
+    ['local', { HostConfig: { Binds: ['data:/db'] } }, {}, {}, 'its volume at /db would stay behind'],
+    ['anonymous', { Volumes: { '/db': {} } }, {}, undefined, 'its volume at /db would stay behind'],
+    ['shared but not set up there', { HostConfig: { Binds: ['data:/db'] } }, NFS, undefined, 'the same volume data'],
+    ['shared but local there', { HostConfig: { Binds: ['data:/db'] } }, NFS, {}, 'the same volume data'],
+  ])('stays if its volume is %s', async (_, body, here, there, reason) => {
+    const prepare = (home: FakeEngine, other: FakeEngine) => void [put(home, here), there && put(other, there)];
+    expect(await afterLoss(body, prepare)).toEqual(stays(reason));
+  });
+
+  const described = { Source: 'data', Target: '/db', VolumeOptions: { DriverConfig: { Options: NFS.Options } } };
+  it.each<[string, HostConfig, object, object | undefined]>([
+    ['a share that both engines have', { Binds: ['data:/db'] }, NFS, NFS],
+    ['a share that its mount describes', { Mounts: [described] }, NFS, undefined],
+    ["a plugin's volume", { Binds: ['data:/db'], VolumeDriver: 'ebs' }, { Driver: 'ebs' }, undefined],
+    ['a volume in memory', { Binds: ['data:/db'] }, { Options: { type: 'tmpfs' } }, undefined],
+    ['a path of the host', { Binds: ['/etc/localtime:/etc/localtime'] }, {}, undefined],
+  ])('moves with %s', async (_, HostConfig, here, there) => {
+    const prepare = (home: FakeEngine, other: FakeEngine) => void [put(home, here), there && put(other, there)];
+    expect((await afterLoss({ HostConfig }, prepare)).copy).toBeDefined();
+  });
+
+  it('stays if its image is in no registry, and the tag means another one elsewhere', async () => {
+    const prepare = (...both: FakeEngine[]) => both.forEach(({ images }) => images.add('app'));
+    expect(await afterLoss({ Image: 'app' }, prepare)).toEqual(stays('no other engine has the same one'));
+  });
+
+  it.each([
+    ['the tag, if the registry still has it there', 'app', true],
+    ['the digest, if the tag has moved in the registry', DIGEST, false],
+  ])('gets its own image by %s', async (_, Image, isUnmoved) => {
+    const { copy } = await afterLoss({ Image: 'app' }, (home, other) => {
+      home.images.get(home.images.add('app')).digests.add(DIGEST);
+      other.routes.set('POST /images/create', ({ query }) => {
+        const isByTag = query.get('tag') === 'latest';
+        const { digests } = other.images.get(other.images.add(isByTag ? 'app' : 'untagged'));
+        if (isUnmoved || !isByTag) digests.add(DIGEST);
+        return [];
+      });
+    });
+    expect(copy?.config.Image).toBe(Image);
   });
 });
