@@ -160,6 +160,7 @@ export const LABELS = {
     "`host`: see the machine's processes, on nodes that allow [privileges](../deploy/devices.md)",
   ],
   privileged: ['container', USER, '`true`: run [privileged](../deploy/devices.md), on nodes that allow it'],
+  relabel: ['container', USER, '`/data:Z,/shared:z`: these bind mounts get SELinux labels, except on stock nodes'],
   'post-start': [
     'container',
     '`swarmctl`',

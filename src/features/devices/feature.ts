@@ -1,3 +1,4 @@
+import { parseRelabels, RELABEL_LABEL } from '../../specs/relabels.js';
 import type { Feature } from '../feature.js';
 import {
   DEVICES_LABEL,
@@ -30,6 +31,7 @@ export const devices: Feature = {
       check: parsePid,
       loss: "tasks may go to nodes that hide the machine's processes from them",
     },
+    [RELABEL_LABEL]: { deploy: 'admin', place: 'container', check: parseRelabels },
     [PRIVILEGED_LABEL]: {
       deploy: 'admin',
       place: 'container',

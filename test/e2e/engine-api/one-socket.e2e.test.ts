@@ -50,7 +50,8 @@ function oneSocket(clis: readonly InstalledCli[], choice: EngineChoice): void {
     writeFileSync(own, 'own file');
     await docker.ok(words('secret create pw -'), { stdin: 'sesame' });
     await docker.ok(words('config create conf -'), { stdin: 'sesame' });
-    const files = '--secret pw --config conf --config src=conf,target=/both';
+    const files =
+      '--secret pw --config conf --config src=conf,target=/both --container-label com.swarmkit.relabel=/both:Z';
     const mounts = `--mount src=data,dst=/data --mount dst=/anonymous --mount type=bind,src=${own},dst=/both`;
     const script = 'echo rows >/data/a; echo more >/anonymous/b; exec sleep 1000';
     const create = words(`service create --detach --name app --network host ${files} ${mounts}`);

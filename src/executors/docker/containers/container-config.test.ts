@@ -359,7 +359,7 @@ describe('data from the engine', () => {
       { Name: 'csi', Enabled: true, Config: { Interface: { Types: ['docker.csinode/1.0', 'other.thing/1.0'] } } },
       { Name: 'off', Enabled: false, Config: { Interface: { Types: ['docker.logdriver/1.0'] } } },
     ];
-    const description = describeEngine(info, plugins, {
+    const description = describeEngine({ ...info, SecurityOptions: ['name=selinux'] }, plugins, {
       engineAddr: '',
       stateDir: '',
       labels: { mine: '1' },
@@ -371,6 +371,7 @@ describe('data from the engine', () => {
       mine: '1',
       'com.swarmkit.can.containers': 'true',
       'com.swarmkit.can.one-offs': 'true',
+      'com.swarmkit.can.selinux': 'true',
     });
     expect(description.engine?.plugins.map(({ type, name }) => `${type}/${name}`)).toEqual([
       'Network/bridge',

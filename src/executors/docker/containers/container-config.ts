@@ -27,6 +27,7 @@ import { containerOptions } from './container-options.js';
 import { withEarlyProbes } from './first-start.js';
 import type { PortBinding } from '../../../platform/docker-client/index.js';
 import { rightsConfig } from './grants.js';
+import { labelledBinds, NO_LABELLED_BINDS } from './labelled-binds.js';
 import { engineMount } from './mounts.js';
 import { endpointsConfig, networkMode, type NetworkUse } from '../networks/networks.js';
 import { previewLimits } from './preview-limits.js';
@@ -63,6 +64,8 @@ export interface ContainerSurroundings {
   readonly networks?: readonly NetworkUse[];
   /** With addresses of the engine's machine. Absent: none. */
   readonly privatePorts?: readonly NodePort[];
+  /** Whether the sources of bind mounts get the SELinux labels that the task asks for. */
+  readonly relabels?: boolean;
   /** Set for a task without networks of its own. */
   readonly sharedMode?: string | undefined;
 }
@@ -147,14 +150,13 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
   const clusterVolumes = volumes
     .filter(({ isDevice }) => isDevice !== true)
     .map(({ mount, path }) => ({ Type: 'bind', Source: path, Target: mount.target, ReadOnly: mount.readonly }));
+  const { binds, securityOptions: labelOptions } = surroundings.relabels ? labelledBinds(task) : NO_LABELLED_BINDS;
+  const mounts = container.mounts.filter((mount) => isOfEngine(mount) && !binds.has(mount));
   const mode = surroundings.sharedMode ?? networkMode(task, networks);
   return {
     ...resourcesOf(task, container),
-    ...filled('Mounts', [...container.mounts.filter(isOfEngine).map(engineMount), ...files, ...clusterVolumes]),
-    ...filled(
-      'Binds',
-      labelled.map(({ source, target }) => `${source}:${target}:ro,Z`),
-    ),
+    ...filled('Mounts', [...mounts.map(engineMount), ...files, ...clusterVolumes]),
+    ...filled('Binds', [...binds.values(), ...labelled.map(({ source, target }) => `${source}:${target}:ro,Z`)]),
     ...rightsConfig(task, volumes.filter(({ isDevice }) => isDevice === true).map(deviceOf)),
     ...filled('GroupAdd', container.groups),
     PortBindings: portBindings(nodePorts(task, surroundings)),
@@ -165,7 +167,7 @@ function hostConfig(task: Task, container: ContainerSpec, surroundings: Containe
     // With forged ARP packets, a preview could attract the traffic of others on the gateway bridge.
     ...filled('CapDrop', [...container.capabilityDrop, ...(isPreviewTask(task.spec) ? ['CAP_NET_RAW'] : [])]),
     OomScoreAdj: Number(container.oomScoreAdj),
-    ...filled('SecurityOpt', securityOptions(container.privileges)),
+    ...filled('SecurityOpt', [...securityOptions(container.privileges), ...labelOptions]),
     ...filled('ExtraHosts', container.hosts.flatMap(extraHost)),
     ...filled('Dns', container.dnsConfig?.nameservers ?? []),
     ...filled('DnsSearch', container.dnsConfig?.search ?? []),

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
 import { TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
 import {
+  Mount_BindOptions_Propagation,
   LogSubscriptionOptionsSchema,
   Mount_Type,
   NETWORK_COPY_LABEL,
@@ -18,6 +19,7 @@ import {
   TaskState,
   TaskStatusSchema,
 } from '../../../api/index.js';
+import { RELABEL_LABEL } from '../../../specs/relabels.js';
 import { SILENT_LOGGER, canceled, type Timer } from '../../../base/index.js';
 import { SystemClock } from '../../../platform/clock.js';
 import { CryptoRandom } from '../../../platform/random.js';
@@ -249,6 +251,33 @@ describe('a task in a container', () => {
     await controller.prepare(NEVER);
     expect(engine.hostConfig).toHaveProperty(field, [entry(join(dir, 'run', TASK.id, 'secrets/0'))]);
     expect(engine.hostConfig).not.toHaveProperty(unused);
+  });
+
+  it('has the sources of its bind mounts labelled as it asks, at the same level as other tasks with them', async () => {
+    const mounts = [
+      { type: Mount_Type.BIND, source: '/srv/db', target: '/db' },
+      {
+        type: Mount_Type.BIND,
+        source: '/srv/www',
+        target: '/www',
+        readonly: true,
+        bindOptions: { propagation: Mount_BindOptions_Propagation.RSLAVE },
+      },
+      { type: Mount_Type.BIND, source: '/srv/plain', target: '/plain' },
+    ];
+    const value = { image: 'app', mounts, labels: { [RELABEL_LABEL]: '/db:Z,/www:z' } };
+    const made = [];
+    for (const id of ['first', 'second']) {
+      const task = create(TaskSchema, { id, spec: { runtime: { case: 'container', value } } });
+      await executor.controller(task, DEPENDENCIES).prepare(NEVER);
+      made.push(engine.hostConfig);
+    }
+    expect(made[0]).toMatchObject({
+      Binds: ['/srv/db:/db:rw,Z', '/srv/www:/www:ro,z,rslave'],
+      Mounts: [{ Target: '/plain' }],
+      SecurityOpt: [expect.stringMatching(/^label=level:s0:c\d+,c\d+$/)],
+    });
+    expect(made[1]).toEqual(made[0]);
   });
 
   it('is rejected if it has secrets and the engine does not tell how it remaps users', async () => {

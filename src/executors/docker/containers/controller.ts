@@ -485,6 +485,7 @@ export class DockerController implements Controller {
     const body = createRequest(await withoutDroppedVolumes(this.#task, deps, signal), {
       boundFiles,
       volumes,
+      relabels: true,
       networks: this.#networks.uses,
       privatePorts: this.#networks.privatePorts(),
       sharedMode: await this.#steps.networkMode(signal),

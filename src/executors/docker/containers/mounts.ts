@@ -144,7 +144,10 @@ export function volumeRequests(mounts: readonly Mount[]): readonly object[] {
  * A spec cannot tell `rprivate` from no choice, and a mount of a Compose project has options only to create its source.
  * The engine chooses for such a mount, because it refuses `rprivate` in or above its own directory.
  */
-function propagationName({ propagation, createmountpoint }: NonNullable<Mount['bindOptions']>): string | undefined {
+export function propagationName({
+  propagation,
+  createmountpoint,
+}: NonNullable<Mount['bindOptions']>): string | undefined {
   if (createmountpoint && propagation === Mount_BindOptions_Propagation.RPRIVATE) return undefined;
   return Mount_BindOptions_Propagation[propagation]?.toLowerCase();
 }

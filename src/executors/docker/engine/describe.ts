@@ -10,8 +10,10 @@ import {
 } from '../../../api/index.js';
 import type { EngineGenericResource, EngineInfo, EnginePlugin } from '../../../platform/docker-client/index.js';
 import { abilityLabels, CONTAINERS_ABILITY, ONE_OFF_ABILITY } from '../../../specs/abilities.js';
+import { SELINUX_ABILITY } from '../../../specs/relabels.js';
 import { withCards, type Granted } from '../containers/grants.js';
 import type { DockerExecutorOptions } from '../options.js';
+import { hasSecurityOption } from './engine-traits.js';
 
 /** The multi-host network driver that every engine has. Source: Docker Engine. */
 const OVERLAY = 'overlay';
@@ -34,6 +36,7 @@ export function describeEngine(
   { abilities, cards }: Granted = { abilities: [], cards: [] },
 ): NodeDescription {
   const configured = options.genericResources ?? (info.GenericResources ?? []).flatMap(genericOf);
+  const selinux = hasSecurityOption(info, 'selinux') ? [SELINUX_ABILITY] : [];
   return create(NodeDescriptionSchema, {
     hostname: options.hostname ?? info.Name,
     platform: { architecture: info.Architecture, os: info.OSType },
@@ -44,7 +47,11 @@ export function describeEngine(
     },
     engine: {
       engineVersion: info.ServerVersion,
-      labels: { ...labelsOf(info.Labels ?? []), ...options.labels, ...abilityLabels([...ABILITIES, ...abilities]) },
+      labels: {
+        ...labelsOf(info.Labels ?? []),
+        ...options.labels,
+        ...abilityLabels([...ABILITIES, ...selinux, ...abilities]),
+      },
       plugins: pluginsOf(info, plugins),
     },
   });

@@ -11,7 +11,6 @@ const DOCKER_MAJOR_MIN = 23;
 
 interface Info {
   readonly Architecture: string;
-  readonly SecurityOptions?: readonly string[] | null;
   readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly ID?: string } | null };
 }
 
@@ -66,7 +65,7 @@ export async function readDeployTarget(
     control.listNetworks({}, call),
     readAdopted(connection, stack),
   ]);
-  const { Swarm, Architecture, SecurityOptions } = await engine
+  const { Swarm, Architecture } = await engine
     .json<Info>({ method: 'GET', path: '/info' }, signal)
     .catch((error: unknown) => {
       throw isRemote ? error : wrongEngine(machine, address, 'does not answer');
@@ -83,7 +82,6 @@ export async function readDeployTarget(
     nodeId: Swarm.NodeID ?? '',
     isRemote,
     architecture: Architecture,
-    hasSelinux: SecurityOptions?.includes('name=selinux') === true,
     hostnames,
     nodes,
     services,

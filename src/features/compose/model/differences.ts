@@ -38,10 +38,6 @@ export function noteDifferences(namedService: NamedService, deployTarget: Deploy
     const text = 'it is not a soft limit here: a task waits for a node with that much unreserved';
     remarks.note('memory-reservation', `${key}.mem_reservation`, text);
   }
-  for (const [at, { type, bind }] of (service.volumes ?? []).entries()) {
-    if (deployTarget.hasSelinux !== true || type !== 'bind' || bind?.selinux === undefined) continue;
-    remarks.note('selinux', `${key}.volumes.${at}`, 'tasks relabel no files', { remedy: 'use chcon' });
-  }
   noteCopiesOnNodes(namedService, remarks);
   if (deployedAs(namedService, deployTarget) === undefined) noteOnce(namedService, deployTarget, remarks);
 }

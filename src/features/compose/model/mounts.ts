@@ -1,4 +1,7 @@
 import { isWithin, readSize } from '../../../base/index.js';
+import type { Node } from '../../../api/index.js';
+import { hasAbility } from '../../../specs/abilities.js';
+import { SELINUX_ABILITY } from '../../../specs/relabels.js';
 import { COPY_LABEL, volumeStorage } from '../../data/model/index.js';
 import {
   isGlobal,
@@ -103,6 +106,15 @@ export function translateMounts(
       tmpfs: { ...mount.tmpfs, size: mount.tmpfs?.size === undefined ? undefined : Number(mount.tmpfs.size) },
     };
   });
+}
+
+/** The label with the `:z` and `:Z` of a service's bind mounts. Undefined where they would have no effect. */
+export function relabelsFor({ service }: NamedService, nodes: readonly Node[]): string | undefined {
+  if (!nodes.some((node) => hasAbility(node, SELINUX_ABILITY))) return undefined;
+  const entries = (service.volumes ?? []).flatMap(({ type, target, bind }) =>
+    type === 'bind' && bind?.selinux !== undefined ? `${target}:${bind.selinux}` : [],
+  );
+  return entries.join(',') || undefined;
 }
 
 function tmpfsMount(text: string, key: string, remarks: Remarks): Mount {

@@ -57,8 +57,6 @@ export interface DeployTarget {
   readonly wantsNewDefaults?: boolean;
   /** The manager's architecture, as engines name it, such as x86_64. */
   readonly architecture: string;
-  /** Whether the manager's engine uses SELinux. That stands for all nodes, because the others do not report it. */
-  readonly hasSelinux?: boolean;
   /** The hostnames of all nodes, by id. */
   readonly hostnames: ReadonlyMap<string, string>;
   /** All services of the swarm. */

@@ -7,7 +7,7 @@ import { Remarks } from './remarks.js';
 it('says each kind once, with its keys', () => {
   const remarks = new Remarks();
   remarks.note('home', 'services.web', 'runs on a, because it uses', { about: '/www', remedy: 'move it' });
-  remarks.note('selinux', 'services.web.volumes.0', 'no labels');
+  remarks.note('template', 'services.web.volumes.0', 'no labels');
   remarks.note('home', 'services.db', 'runs on a, because it uses', { about: '/pg', remedy: 'move it' });
   remarks.note('home', 'services.far', 'runs on b');
   expect(remarks.notes).toEqual([

@@ -45,7 +45,6 @@ export type NoteKind =
   | 'project-files'
   | 'restarted-seed'
   | 'running-image'
-  | 'selinux'
   | 'server-copy'
   | 'stored-variable'
   | 'template'
@@ -108,7 +107,6 @@ const LASTING_KINDS: readonly NoteKind[] = [
   'project-files',
   'restarted-seed',
   'running-image',
-  'selinux',
   'template',
 ];
 

@@ -1,5 +1,6 @@
 import { isWithin } from '../../../base/index.js';
 import { abilityConstraint, HOOKS_ABILITY } from '../../../specs/abilities.js';
+import { RELABEL_LABEL } from '../../../specs/relabels.js';
 import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import { PUBLISH_LABEL } from '../../ports/model/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
@@ -14,7 +15,7 @@ import { withGroups } from './groups.js';
 import { hardwareLabels } from './hardware.js';
 import { hostnameOf } from './hostname.js';
 import { checkKeys, UNCHANGED_KEYS } from './keys.js';
-import { translateMounts } from './mounts.js';
+import { relabelsFor, translateMounts } from './mounts.js';
 import { attachmentsOf, translateNetworks } from './networks.js';
 import { payloadMountsOf } from './payloads.js';
 import { constraintsOf, deployedContainer, namesItsNode, pinnedNodeOf, type DeployTarget } from './placement.js';
@@ -81,6 +82,7 @@ function translateService(namedService: NamedService, deployTarget: DeployTarget
     labels: {
       ...hardwareLabels(namedService, remarks),
       ...addressLabels(namedService, deployTarget, remarks),
+      [RELABEL_LABEL]: relabelsFor(namedService, deployTarget.nodes),
       [PUBLISH_LABEL]: onAddress.join(',') || undefined,
       [FIRST_START_LABEL]: hasComposeDefaults(namedService, deployTarget) ? PATIENT : undefined,
       ...hooks.labels,
