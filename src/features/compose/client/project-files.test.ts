@@ -124,17 +124,13 @@ it('keeps bind mounts on a manager, except those that have travelled', () => {
   expect(sent(service, { ...deployTarget, isRemote: false })).toEqual({ web, configs, notes: '', obstacles: '' });
 });
 
-it("hides the image's files in a folder, but replaces no tasks for that unless it is asked to", () => {
+it("hides the image's files in a folder", () => {
   const service = { volumes: [bind('shop/init')] };
   const { web, configs } = sent(service);
   expect(web?.volumes).toMatchObject([{ type: 'tmpfs', target: '/t', read_only: true }]);
   const configName = Object.values(configs ?? {})[0]?.name;
   const deployTarget = deployed({ configs: [{ configName, target: { case: 'file', value: { name: '/t/1.sql' } } }] });
-  expect(sent(service, deployTarget)).toMatchObject({
-    web: { volumes: [] },
-    notes: expect.stringContaining('--new-defaults'),
-  });
-  expect(sent(service, { ...deployTarget, wantsNewDefaults: true })).toMatchObject({ web, notes: '' });
+  expect(sent(service, deployTarget)).toMatchObject({ web, notes: '' });
 });
 
 it('keeps a service on its node if only its files had tied it to its other data', () => {

@@ -1,5 +1,4 @@
 import { posix, relative } from 'node:path';
-import { Mount_Type } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
@@ -78,7 +77,8 @@ export function withProjectFiles(project: Project, facts: FileFacts, remarks: Re
         root,
         checkout.treeAt(root, () => false).filter(({ size }) => size > 0),
       );
-      return files[0]?.path === '' ? [] : maskingMounts({ namedService, mount }, deployTarget, remarks);
+      // A folder's configs are mounted into an empty tmpfs, which hides the image's files as the bind mount would.
+      return files[0]?.path === '' ? [] : { type: 'tmpfs', target, read_only: true, tmpfs: { mode: 0o755 } };
     });
     const changed = { ...service, volumes, configs: [...(service.configs ?? []), ...uses] };
     const isSent = uses.length > 0 || service.labels?.[FOLDERS_LABEL] !== undefined;
@@ -108,25 +108,6 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
   if (!fitsInConfigs(bind, deployTarget, checkout)) return undefined;
   if (isNew) remarks.note('project-files', projectPath(source, deployTarget), FILES_NOTE);
   return checkout.filesAt(source, FOLDER_FILES_MAX)?.filter(({ size }) => size > 0);
-}
-
-/**
- * Returns an empty tmpfs for the target of a mounted folder. The folder's configs are mounted into it, so it hides the
- * image's own files there, as the bind mount would. A service that is deployed without this tmpfs gets it only with
- * `--new-defaults`, because adding it replaces the tasks.
- */
-function maskingMounts(bind: FileBind, deployTarget: DeployTarget, remarks: Remarks): readonly Mount[] {
-  const { source = '', target } = bind.mount;
-  const { mounts = [] } = deployedContainer(bind.namedService, deployTarget) ?? {};
-  const isCovered = mounts.some((one) => one.type === Mount_Type.TMPFS && one.target === target);
-  if (isCovered || deployTarget.wantsNewDefaults === true || !isDeployedAsConfigs(bind, deployTarget))
-    return [{ type: 'tmpfs', target, read_only: true, tmpfs: { mode: 0o755 } }];
-  const remedy = 'to hide them as Compose does, deploy once with --new-defaults';
-  remarks.note('image-files', projectPath(source, deployTarget), "the image's own files stay visible in", {
-    about: target,
-    remedy,
-  });
-  return [];
 }
 
 /**

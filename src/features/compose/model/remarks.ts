@@ -20,7 +20,6 @@ export type NoteKind =
   | 'home'
   | 'host-dependency'
   | 'host-port'
-  | 'image-files'
   | 'ipv6-port'
   | 'kept-difference'
   | 'kept-files'
@@ -95,7 +94,6 @@ const LASTING_KINDS: readonly NoteKind[] = [
   'home',
   'host-dependency',
   'host-port',
-  'image-files',
   'late-name',
   'memory-reservation',
   'network-setting',
