@@ -43,8 +43,8 @@ requires({ ...MACHINES, newestClients: true })("a project's defaults", () => {
     await w1.docker.ok(words(`swarm join --token ${token} ${address}`));
   }, HEAVY.timeoutMs);
 
-  it("open a database's port only on its node, also after an update and a move", async () => {
-    const database = (version: number): Case => ({
+  it("open a database's port only on its node, also after an update, a move and the routing mesh", async () => {
+    const database = (version: number, more = {}): Case => ({
       services: {
         db: {
           command: [
@@ -55,7 +55,7 @@ requires({ ...MACHINES, newestClients: true })("a project's defaults", () => {
           stop_signal: 'SIGKILL',
           ports: ['5432:5432', '0.0.0.0:15432:5432'],
           volumes: ['data:/data'],
-          deploy: QUICK,
+          deploy: { ...QUICK, ...more },
         },
       },
       top: { volumes: { data: {} } },
@@ -74,6 +74,14 @@ requires({ ...MACHINES, newestClients: true })("a project's defaults", () => {
     await answersOnlyOn(home, '2 1');
     await swarmctl(m1.swarmd, words(`data move shop_data --to ${other.name}`));
     await answersOnlyOn(other, '2 2');
+
+    await rewrite(project, database(3, { endpoint_mode: 'vip' }));
+    await deploy(project, 'shop --yes');
+    await eventually(async () => expect(await pages()).toEqual(['3 3', '3 3']), HEAVY);
+    await rewrite(project, database(3));
+    expect(await deploy(project, 'shop --plan')).toContain('this database is OPEN on every node');
+    await deploy(project, 'shop --yes --new-defaults');
+    await answersOnlyOn(other, '3 4');
   });
 
   it('keep a private file private, and readable for its service from any checkout', async () => {
