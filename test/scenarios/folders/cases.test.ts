@@ -4,7 +4,6 @@ import { statSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
 
 import { NEEDS_OTHER_USERS } from '../../../src/base/needs.test-helper.js';
-import { SINCE_0_12 } from '../../../src/specs/abilities.js';
 import { MemoryStage } from './memory-stage.js';
 import type { Project } from './stage.js';
 
@@ -162,18 +161,5 @@ describe('a deployment', NEEDS_OTHER_USERS, () => {
       '+ ./storage/cache/',
     );
     expect(statSync(stage.livePath('storage/cache')).isDirectory()).toBe(true);
-  });
-
-  it('keeps the tasks and the ignored files that were sent to older managers', async () => {
-    const [mounts, tracked] = ['conf site:ro certs:ro', { 'conf/a': '1', 'conf/logs/.gitkeep': '', 'site/empty': '' }];
-    const ignored = { 'site/key': 'k', 'certs/key': 'k' };
-    await stage.announce([]);
-    await stage.deploy(project(mounts, tracked, ignored));
-    await stage.announce([SINCE_0_12]);
-    for (const own of [{}, ignored]) await stage.deploy(project(mounts, tracked, own));
-    expect(stage.starts).toHaveLength(1);
-    await stage.deploy(project(mounts, { ...tracked, 'conf/a': '2', 'site/b': '2' }));
-    await stage.move();
-    expect(await live()).toEqual({ 'conf/a': '2', 'site/b': '2', 'site/empty': '', ...ignored });
   });
 });

@@ -40,14 +40,14 @@ import { conflictsIn } from '../../../src/platform/project-folders/kept-versions
 import { OpenFolder } from '../../../src/platform/project-folders/open-folder.js';
 import { bindService, createClient, LocalChannel, type PeerIdentity } from '../../../src/rpc/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
-import { abilityLabels, SINCE_0_11, CONTAINERS_ABILITY, SINCE_0_12 } from '../../../src/specs/abilities.js';
+import { abilityLabels, CONTAINERS_ABILITY, PROTOCOL_LEVEL } from '../../../src/specs/abilities.js';
 import { sameTaskSpec } from '../../../src/specs/task-dirty.js';
 import { by } from '../../../src/store/index.js';
 import { simulatedTools } from '../data/docker.js';
 import { DiskNode } from './disk-node.js';
 import { composeFile, writeCheckout, type Files, type Project, type Stage } from './stage.js';
 
-const ABILITIES = [SINCE_0_11, CONTAINERS_ABILITY];
+const ABILITIES = [PROTOCOL_LEVEL, CONTAINERS_ABILITY];
 
 /**
  * The real swarmctl, the leader's deployments and the node's work on real directories. Git, Compose and the orchestrator
@@ -68,15 +68,14 @@ export class MemoryStage implements Stage, Disposable {
   static async open(): Promise<MemoryStage> {
     const stage = new MemoryStage();
     await stage.#world.putCluster();
-    await stage.announce([SINCE_0_12]);
+    await stage.#addNodes();
     stage.#serveFolders();
     return stage;
   }
 
-  /** Without the ability for folders, swarmctl sends the archives of release 0.11.0. */
-  async announce(abilities: readonly number[]): Promise<void> {
+  async #addNodes(): Promise<void> {
     for (const { id } of [this.#node, this.#other]) {
-      const description = { hostname: id, engine: { labels: abilityLabels([...ABILITIES, ...abilities]) } };
+      const description = { hostname: id, engine: { labels: abilityLabels(ABILITIES) } };
       const status = { state: NodeStatus_State.READY };
       await this.#world.put('node', create(NodeSchema, { id, role: NodeRole.MANAGER, spec: {}, description, status }));
     }
