@@ -35,7 +35,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
   () => {
     const lab = useLab();
     const notes: string[] = [];
-    const project = firstProject(false);
+    const project = { ...firstProject(false), isOnEveryNode: true };
     let site: Site;
     let user: CarelessUser;
 

@@ -17,6 +17,8 @@ export interface Project {
   readonly volumeSuffix: string;
   /** Adds a second volume, a sidecar on the database's volume, and a service with a volume for each replica. */
   readonly hasNeighbours: boolean;
+  /** Publishes the port in the routing mesh, for a client that knows only one node. */
+  readonly isOnEveryNode?: boolean;
   /** Further keys, or other values. */
   readonly edits?: Edits;
 }
@@ -67,7 +69,12 @@ export function composeFile(project: Project): { readonly services: Keys; readon
     volumes: [{ ...mount('pg', DATA_PATH), ...edits.mount }, ...(hasNeighbours ? [mount('wal', '/wal')] : [])],
     healthcheck: { test: ['CMD', 'pg_isready', '--host', '127.0.0.1'], interval: '1s', retries: 120, timeout: '30s' },
     stop_grace_period: '60s',
-    deploy: { update_config: { monitor: '1s' }, restart_policy: { delay: '1s' }, ...edits.deploy },
+    deploy: {
+      update_config: { monitor: '1s' },
+      restart_policy: { delay: '1s' },
+      ...(project.isOnEveryNode && { endpoint_mode: 'vip' }),
+      ...edits.deploy,
+    },
     ...edits.service,
   };
   const neighbours = {
