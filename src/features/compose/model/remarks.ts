@@ -40,7 +40,6 @@ export type NoteKind =
   | 'present-volume'
   | 'preview'
   | 'preview-host'
-  | 'private-file'
   | 'project-files'
   | 'restarted-seed'
   | 'running-image'
