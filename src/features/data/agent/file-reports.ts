@@ -50,7 +50,7 @@ export class FileReports {
 
   /**
    * Sends reports periodically for as long as the agent's session lasts. These also cover tasks that have started
-   * without a report, because the agent or the leader then ran an older release, which has no such reports.
+   * without a report, because the leader then ran stock Docker.
    */
   async run(channel: RpcChannel, signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
@@ -71,8 +71,8 @@ export class FileReports {
     if (!isWatched(task) || !asksToKeepFiles(task.serviceAnnotations)) return undefined;
     return async (signal) => {
       const failure = await this.#admit(task, signal).catch((error: unknown) => {
-        // The task starts anyway if the leader does not know the call, as with stock Docker and older releases, or if
-        // it refuses the report for having too many volumes.
+        // The task starts anyway if the leader does not know the call, as with stock Docker, or if it refuses
+        // the report for having too many volumes.
         if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.INVALID_ARGUMENT)) return '';
         throw new TemporaryError(`cannot record the volumes of its image yet: ${errorText(error)}`, error);
       });
