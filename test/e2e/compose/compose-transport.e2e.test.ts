@@ -82,10 +82,11 @@ function check(): void {
   }
 
   it('is built and deployed with one login by ssh, and not pushed', LONG, async () => {
-    const vendor = { ...IDLE, build: 'app', image: `${laptop.registry.replace(':5000', ':1')}/vendor/app:1` };
+    const vendor = { ...IDLE, build: 'app', image: `${laptop.registry}/vendor/app:1` };
     await write('one', { web: { ...ON_ALL, build: 'app', environment: ['SEEN=${DOCKER_HOST:-}'] }, vendor });
     expect(await run('--context prod stack deploy blog --yes --no-cache')).not.toContain('pushes');
     expect(await versions('blog_vendor')).toEqual(['one']);
+    expect((await laptop.run(`--silent http://${laptop.registry}/v2/_catalog`, 'curl')).stdout).toContain('[]');
     expect([laptop.logins, await versions('blog_web')]).toEqual([1, ['one', 'one']]);
     expect(await hosts[0].docker.ok(words('service inspect blog_web'))).not.toContain('swarmctl-');
     await leavesNothing();

@@ -1,9 +1,10 @@
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import { beforeAll, expect, it } from 'vitest';
 
 import { contextFiles } from '../../../src/features/compose/model/build-context.js';
+import { readIgnoreList } from '../../../src/features/compose/model/ignore-list.js';
 import type { LocalFile } from '../../../src/features/compose/model/project-disk.js';
 import { treeAt } from '../../../src/platform/local-files/tree.js';
 import { runCommand, words } from '../../support/engines/docker-cli.js';
@@ -48,8 +49,9 @@ requires({ ...MACHINES, newestClients: true })("BuildKit's reading of ignore lis
   }
 
   /** The files that BuildKit copies, and those that we expect it to. */
-  async function compared(ignoreList: string): Promise<readonly (readonly string[])[]> {
-    const directory = await contextWith(ignoreList);
+  async function compared(list: string): Promise<readonly (readonly string[])[]> {
+    const directory = await contextWith(list);
+    const { text: ignoreList } = await readIgnoreList(directory, undefined, (path) => readFile(path));
     await writeFile(`${directory}/Dockerfile`, 'FROM scratch\nCOPY . /\n');
     return [await built(directory), namesOf(contextFiles({ treeAt }, { directory, ignoreList, sources: ['.'] }))];
   }
