@@ -21,6 +21,9 @@ export const MEMBER_OF_LABEL = 'com.swarmkit.member-of';
 /** A container label: the volumes that hold folders of a project, and that its node prepares. */
 export const FOLDERS_LABEL = 'com.swarmkit.folders';
 
+/** On a container: the bind mounts whose sources get an SELinux label. */
+export const RELABEL_LABEL = 'com.swarmkit.relabel';
+
 /**
  * A container label: a JSON list with the targets of secrets and configs that belong to the container's user, unless
  * that is root. Only the node knows that user, because the image may name it.

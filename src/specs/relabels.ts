@@ -1,7 +1,6 @@
 // The options `:z` and `:Z` of a bind mount. A spec has no field for them, so a label of the container lists them.
 import { containerLabelsOf, unlessWrong, wrongLabel, type TaskSpec } from '../api/index.js';
-
-export const RELABEL_LABEL = 'com.swarmkit.relabel';
+import { RELABEL_LABEL } from './labels.js';
 
 /** What a node announces whose engine uses SELinux. */
 export const SELINUX_ABILITY = 'selinux';

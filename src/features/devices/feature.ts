@@ -1,4 +1,5 @@
-import { parseRelabels, RELABEL_LABEL } from '../../specs/relabels.js';
+import { RELABEL_LABEL } from '../../specs/labels.js';
+import { parseRelabels } from '../../specs/relabels.js';
 import type { Feature } from '../feature.js';
 import {
   DEVICES_LABEL,

@@ -19,11 +19,10 @@ import {
   TaskState,
   TaskStatusSchema,
 } from '../../../api/index.js';
-import { RELABEL_LABEL } from '../../../specs/relabels.js';
 import { SILENT_LOGGER, canceled, type Timer } from '../../../base/index.js';
 import { SystemClock } from '../../../platform/clock.js';
 import { CryptoRandom } from '../../../platform/random.js';
-import { PREVIEW_LABEL } from '../../../specs/labels.js';
+import { PREVIEW_LABEL, RELABEL_LABEL } from '../../../specs/labels.js';
 import { createRequest } from './container-config.js';
 import type { DockerController } from './controller.js';
 import { DockerExecutor } from '../executor.js';

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 
 import { create, NodeSchema } from '../../../api/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
-import { parseRelabels, RELABEL_LABEL, SELINUX_ABILITY } from '../../../specs/relabels.js';
+import { RELABEL_LABEL } from '../../../specs/labels.js';
+import { parseRelabels, SELINUX_ABILITY } from '../../../specs/relabels.js';
 import { Remarks } from './remarks.js';
 import { translate } from './translate.js';
 

@@ -1,6 +1,6 @@
 import { isWithin } from '../../../base/index.js';
 import { abilityConstraint, HOOKS_ABILITY } from '../../../specs/abilities.js';
-import { RELABEL_LABEL } from '../../../specs/relabels.js';
+import { RELABEL_LABEL } from '../../../specs/labels.js';
 import { HOOK_KEYS, hookSettings, type Hook } from '../../hooks/model/index.js';
 import { PUBLISH_LABEL } from '../../ports/model/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
