@@ -34,6 +34,7 @@ const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarm
 const PAGE = /(?<![\w/.-])(?:docs|bench)\/[\w/-]+\.md(?:#[\w-]+)?/g;
 /** Neither a part of an address, nor the tag of an image. */
 const RELEASE = /(?<![\d.:])0\.\d+\.\d+(?!\.?\d)|(?<=\b(?:[Ss]ince|[Rr]eleases?) )0\.\d+/g;
+const RELEASE_IN_SOURCE = /(?<![\w.:])0\.[1-9]\d*\.0(?!\.?\d)|(?<=\b[Rr]eleases? )0\.\d+/g;
 const FILE = /(?<![\w/.$@-])(?:bench|bin|docs|examples|proto|scripts|src|test|testdata)\/[\w/.*{},-]*/g;
 /** Phrases that nobody searches for, each with what to write instead. */
 const BANNED_PHRASES = [
@@ -64,6 +65,9 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     ...findingProblems(read(FINDINGS), sources.filter((file) => WITH_FINDINGS.test(file)).map(read)),
     ...kindProblems(read(FORMATS), sources.map(read)),
     ...sizeProblems(writtenPages.map(read)),
+    ...[...sources, ...globSync('proto/swarmkit/**/*.proto', { cwd: root })].flatMap((file) =>
+      oldReleasesIn(file, read(file)),
+    ),
     ...namers.flatMap((file) => deadEndsIn(file, read(file))),
     ...generated
       .filter(([page, text]) => read(page) !== text)
@@ -110,6 +114,13 @@ export function deadEndsIn(file, text) {
     );
   });
   return links.filter((link) => !leadsSomewhere('.', link)).map((link) => `${file}: there is no ${link}`);
+}
+
+/** Only the migrations know what older releases have stored, and only the refusal knows the oldest one that works. */
+export function oldReleasesIn(file, text) {
+  if (file.startsWith('src/migrations/') || file === 'src/specs/oldest-release.ts') return [];
+  const remedy = 'say what is true today, or move it to src/migrations';
+  return (text.match(RELEASE_IN_SOURCE) ?? []).map((release) => `${file}: it names the release ${release}: ${remedy}`);
 }
 
 export function missingFrom(index, pages) {

@@ -1,6 +1,14 @@
 import { expect, it } from 'vitest';
 
-import { deadEndsIn, findingProblems, kindProblems, missingFrom, problemsOf, sizeProblems } from './check-docs.mjs';
+import {
+  deadEndsIn,
+  findingProblems,
+  kindProblems,
+  missingFrom,
+  oldReleasesIn,
+  problemsOf,
+  sizeProblems,
+} from './check-docs.mjs';
 
 const option = (long: string, required = false) => ({ long, short: undefined, required });
 const create = { names: ['create'], options: [option('--name', true)], commands: [] };
@@ -42,6 +50,12 @@ it.each([
   ['a script', '`npm run gone`', 'there is no "npm run gone"'],
 ])('finds %s that is not there', (_kind, text, problem) => {
   expect(check(text)).toEqual([`docs/internals/testing.md: ${problem}`]);
+});
+
+it('allows release numbers in no source but the migrations', () => {
+  const text = '// Up to 0.14.0, and release 0.9. Not 0.5 s, 10.0.5.0, 0.0.0.0 or restic/restic:0.18.0.';
+  expect(oldReleasesIn('src/node/node.ts', text)).toHaveLength(2);
+  expect(oldReleasesIn('src/migrations/migrate.ts', text)).toEqual([]);
 });
 
 it('allows release numbers only on the page about upgrading', () => {

@@ -58,4 +58,4 @@ export * from './task.js';
 export * from './time.js';
 export * from './volume-state.js';
 export * from './notices.js';
-export * from './old-sentences.js';
+export * from './sentences.js';

@@ -11,7 +11,7 @@ const manifest = JSON.parse(readFileSync(new URL('../../package.json', import.me
 /** Commit of the build and its time (RFC 3339). Both are empty if the build had no repository. */
 export const BUILD = typeof SWARMKIT_BUILD === 'undefined' ? { commit: '', time: '' } : SWARMKIT_BUILD;
 
-/** The package version, with the commit as build metadata: `0.1.0+39864cf`. */
+/** The package version, with the commit as build metadata: `1.2.3+39864cf`. */
 export const PRODUCT_VERSION = BUILD.commit === '' ? manifest.version : `${manifest.version}+${BUILD.commit}`;
 
 export const SWARMD_PATH = fileURLToPath(new URL('../../bin/swarmd', import.meta.url));

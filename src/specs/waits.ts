@@ -6,8 +6,8 @@ import {
   TaskState,
   taskState,
   UpdateStatus_UpdateState,
-  waitInOldLabel,
-  waitInOldMessage,
+  waitInLabel,
+  waitInMessage,
   WaitNote_Obstacle,
   WaitNote_State,
   WaitNoteSchema,
@@ -88,7 +88,7 @@ export function updateWait({ updateStatus: status }: Service): Wait | undefined 
 export function taskWait(task: Task): Wait | undefined {
   const label = task.annotations?.labels[WAITS_LABEL];
   if (label === undefined || task.desiredState !== TaskState.READY) return undefined;
-  return task.wait?.sentence === label ? noted(task.wait) : waitInOldLabel(label);
+  return task.wait?.sentence === label ? noted(task.wait) : waitInLabel(label);
 }
 
 /** The wait that has paused the update or rolled it back. */
@@ -117,7 +117,7 @@ export function withWaitShown(task: Task, service?: Service): Task {
 }
 
 function waitIn({ wait, message }: UpdateStatus): Wait | undefined {
-  return wait?.sentence === message ? noted(wait) : waitInOldMessage(message);
+  return wait?.sentence === message ? noted(wait) : waitInMessage(message);
 }
 
 /** A later release may store values that this one does not know. */

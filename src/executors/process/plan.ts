@@ -36,7 +36,7 @@ export interface TaskPlan {
   readonly environment: Readonly<Record<string, string>>;
   /** The boot in which the plan was made. Control groups and in-memory files do not survive a reboot. */
   readonly bootId: string;
-  /** For a stop without the agent. Releases up to 0.10.0 did not store it. */
+  /** For a stop without the agent. A stored plan may lack it. */
   readonly stop?: { readonly signal: number; readonly graceMs: number };
 }
 

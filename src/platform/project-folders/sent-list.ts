@@ -8,7 +8,7 @@ export const SENT_LIST = '.swarmkit-sent';
 /** Both maps go by the digest of a path. */
 interface Stored {
   readonly digest?: unknown;
-  /** All that release 0.11.0 knows: the digest of the content, a space and the mode. */
+  /** What every stored list has: the digest of the content, a space and the mode. */
   readonly files?: Readonly<Record<string, unknown>>;
   readonly known?: Readonly<Record<string, KnownFile>>;
 }

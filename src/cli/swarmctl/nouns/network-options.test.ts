@@ -16,7 +16,7 @@ import {
 import { encryptionFindings } from '../../../features/encryption/model/findings.js';
 import { NETWORK_OPTIONS_LABEL } from '../../../features/encryption/model/index.js';
 import { bindService, createClient, LocalChannel } from '../../../rpc/index.js';
-import { abilityLabels, SINCE_0_9, SINCE_0_10 } from '../../../specs/abilities.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
 import { TestWorld } from '../world.test-helper.js';
 
@@ -52,7 +52,7 @@ function putTask(state: TaskState): Promise<void> {
 beforeEach(async () => {
   world = new TestWorld();
   await world.putCluster();
-  await putNode('ours', '28.5.0', [SINCE_0_10], NodeRole.MANAGER);
+  await putNode('ours', '28.5.0', [PROTOCOL_LEVEL], NodeRole.MANAGER);
   const annotations = { name: 'mesh', labels: { team: 'a' } };
   const spec = { annotations, ingress: true, driverConfig: { options: { other: 'x' } }, ipam: { driver: {} } };
   await world.put('network', create(NetworkSchema, { id: 'first', spec, ipam: { configs: [SUBNET] } }));
@@ -140,7 +140,7 @@ describe('default options of networks', () => {
   });
 
   it('come with a warning about managers that would ignore them', async () => {
-    await putNode('old', '26.1.5', [SINCE_0_9], NodeRole.MANAGER);
+    await putNode('old', '26.1.5', [], NodeRole.MANAGER);
     expect(await ok(ENCRYPT)).toContain('warning: manager old runs stock Docker');
     expect(findings()).toMatchObject([{ code: 'encryption-ignored', severity: 'note' }]);
   });

@@ -56,10 +56,10 @@ async function changeLines(
       ...kept,
     ];
   }
-  const older = managersWithoutNetworkOptions(nodes);
+  const stock = managersWithoutNetworkOptions(nodes);
   const lines = [`New overlay networks get: ${options.join(', ')}.`, ...ingressLines(ingress)];
-  if (older.length > 0) {
-    lines.push(`warning: ${stockManagersWords(older)}. While such a manager leads, new networks get none of this.`);
+  if (stock.length > 0) {
+    lines.push(`warning: ${stockManagersWords(stock)}. While such a manager leads, new networks get none of this.`);
   }
   if (!encryptsByDefault(cluster)) return [...lines, ...kept];
   const clear = clearTextNetworks(networks).map(nameOf);

@@ -4,7 +4,7 @@ import {
   PlannedStep_Action,
   PlannedStep_Cause,
   PlannedStep_Kind,
-  withOldDetail,
+  withDetail,
   type PlannedStep,
 } from '../../../api/index.js';
 import { readStackFile, type StackFileDeps } from '../../../client/stack-file/read-stack-file.js';
@@ -54,7 +54,7 @@ export async function planFiles(
 /** The docker command leaves a network as it is, whatever the file says. */
 function asWarning(step: PlannedStep): PlannedStep {
   if (step.action !== PlannedStep_Action.REFUSE) return step;
-  return withOldDetail({ ...step, action: PlannedStep_Action.NONE, reason: '', warnings: [step.reason ?? ''] });
+  return withDetail({ ...step, action: PlannedStep_Action.NONE, reason: '', warnings: [step.reason ?? ''] });
 }
 
 /** Only swarmctl's own deployments give a failed service another try. */

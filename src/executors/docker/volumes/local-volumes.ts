@@ -217,7 +217,6 @@ export class EngineVolumes implements LocalVolumes {
 
   async open(name: string, outer: AbortSignal): Promise<OpenVolume> {
     const { client, clock, log } = this.engine;
-    // Leaders of release 0.9.0 do not ask first.
     if (await this.#remapsUsers(outer)) {
       const text = 'the engine runs with userns-remap, and a copy would have the wrong owners: copy the files yourself';
       throw new SwarmError(Code.FAILED_PRECONDITION, text);

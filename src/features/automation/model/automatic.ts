@@ -1,5 +1,5 @@
 import {
-  causeInOldReason,
+  causeInReason,
   ChangeNote_Kind,
   ChangeNoteSchema,
   create,
@@ -47,7 +47,7 @@ export function automaticChange({ spec, specVersion, changes }: Service): Automa
   if (BigInt(version) !== (specVersion?.index ?? 0n)) return undefined;
   const note = changes.find((each) => each.sentence === sentence);
   const kind = KIND_NAMES.find((name) => KINDS[name] === note?.kind) ?? 'other';
-  const cause = note === undefined ? causeInOldReason(reason) : { kind, isExempt: note.isExempt, reason };
+  const cause = note === undefined ? causeInReason(reason) : { kind, isExempt: note.isExempt, reason };
   return { ...cause, knownFrom: BigInt(knownFrom), specVersion: BigInt(version) };
 }
 

@@ -33,7 +33,7 @@ export type KeptVolume =
       readonly hostname: string | undefined;
       /** The nodes that have its latest files. */
       readonly nodeIds: readonly string[];
-      /** Its copies on all nodes. Undefined if the leader is too old to list them. */
+      /** Its copies on all nodes. Undefined under a stock leader. */
       readonly copies?: readonly DataCopy[] | undefined;
       /** The name of a service outside the stack that also mounts the volume. */
       readonly user: string | undefined;

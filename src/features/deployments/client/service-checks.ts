@@ -21,7 +21,7 @@ export interface ServiceVerdict {
 }
 
 /**
- * Asks the leader to check a change of one service. The verdict is empty if the leader is too old for this call, or
+ * Asks the leader to check a change of one service. The verdict is empty if the leader runs stock Docker, or
  * answers with an error. In the second case the leader will refuse the change itself too, and say why.
  */
 export async function checkServiceChange(

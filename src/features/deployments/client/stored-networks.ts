@@ -4,7 +4,7 @@ import {
   PlannedStep_Kind,
   PlannedStepSchema,
   stackOf,
-  withOldDetail,
+  withDetail,
   type PlannedStep,
   type StackItem,
 } from '../../../api/index.js';
@@ -33,7 +33,7 @@ export function planStoredNetworks(
     const warnings = keepsLabels ? ['it keeps its old labels'] : [];
     const action = obstacle === undefined ? NONE : REFUSE;
     const kind = PlannedStep_Kind.NETWORK;
-    return withOldDetail(create(PlannedStepSchema, { kind, name, action, reason: obstacle ?? '', warnings }));
+    return withDetail(create(PlannedStepSchema, { kind, name, action, reason: obstacle ?? '', warnings }));
   });
   return new Map(steps.map((step) => [step.name, step]));
 }

@@ -8,7 +8,7 @@ import {
   PlannedStep_Kind,
   PlannedStepSchema,
   StackPlanSchema,
-  withOldDetail,
+  withDetail,
   type DeclaredStack,
   type PlannedStep,
   type StackItem,
@@ -83,7 +83,7 @@ export async function planStack(
     const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
     const judged = steps.map((step) => withResults(withFinalGroup(tx, step), byStep.get(step) ?? []));
     return create(StackPlanSchema, {
-      steps: [...withGroupMoves(judged, rehearsal, tx), ...kept].map(withOldDetail),
+      steps: [...withGroupMoves(judged, rehearsal, tx), ...kept].map(withDetail),
       // Stranded tasks are left out here. Their number is in each step's `stranded`, from which clients build the
       // message.
       obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,

@@ -1,6 +1,5 @@
-// The only file that finds its way by the words of another program's sentences. Earlier releases store and send some
-// facts only as sentences, and read them back from ours. Stock managers drop the typed notes. So the sentences here
-// never change, whatever the current ones say.
+// The only file that finds its way by the words of another program's sentences. Stock managers drop the typed notes,
+// and keep only the sentences. So the sentences here never change, whatever the current ones say.
 import { create } from './codec/index.js';
 import {
   Notice_Kind,
@@ -11,14 +10,14 @@ import {
   type PlannedStep,
 } from './messages.js';
 
-interface OldWait {
+interface WaitInWords {
   readonly state: 'waiting' | 'blocked' | 'failed';
   readonly obstacle: 'busy' | 'deployment' | 'missing' | 'cycle' | 'cron' | 'outdated' | 'failed' | 'updateFailed';
   readonly service: string;
   readonly text: string;
 }
 
-interface OldCause {
+interface CauseInWords {
   readonly kind: 'rollback' | 'data' | 'other';
   readonly isExempt: boolean;
   readonly reason: string;
@@ -28,7 +27,7 @@ const UPDATE = /^update (?:paused: it )?(waits for .*)$/s;
 const ROLLBACK = /^(?:update rolled back|rollback completed): it waited for (.*)$/s;
 const WAIT = /^waits for (?:job |service )?(.*?)(?:, (.*))?$/s;
 
-const ENDINGS = new Map<string | undefined, Pick<OldWait, 'state' | 'obstacle'>>([
+const ENDINGS = new Map<string | undefined, Pick<WaitInWords, 'state' | 'obstacle'>>([
   ['which does not exist', { state: 'blocked', obstacle: 'missing' }],
   ['which waits for itself', { state: 'blocked', obstacle: 'cycle' }],
   ['which is a cron job', { state: 'blocked', obstacle: 'cron' }],
@@ -37,7 +36,7 @@ const ENDINGS = new Map<string | undefined, Pick<OldWait, 'state' | 'obstacle'>>
   ['whose update failed', { state: 'failed', obstacle: 'updateFailed' }],
 ]);
 
-export function waitInOldLabel(text: string): OldWait {
+export function waitInLabel(text: string): WaitInWords {
   if (text === 'waits for the rest of the deployment') {
     return { state: 'waiting', obstacle: 'deployment', service: '', text };
   }
@@ -45,13 +44,13 @@ export function waitInOldLabel(text: string): OldWait {
   return { state: 'waiting', obstacle: 'busy', ...ENDINGS.get(ending), service, text };
 }
 
-export function waitInOldMessage(message: string): OldWait | undefined {
+export function waitInMessage(message: string): WaitInWords | undefined {
   const inVain = ROLLBACK.exec(message)?.[1];
   const text = inVain === undefined ? UPDATE.exec(message)?.[1] : `waits for ${inVain}`;
-  return text === undefined ? undefined : waitInOldLabel(text);
+  return text === undefined ? undefined : waitInLabel(text);
 }
 
-export function causeInOldReason(reason: string): OldCause {
+export function causeInReason(reason: string): CauseInWords {
   if (reason.includes('back to revision')) {
     return { kind: 'rollback', isExempt: !reason.endsWith('; the start order applies'), reason };
   }
@@ -78,7 +77,7 @@ export const CAUSE_SENTENCES: Readonly<Record<PlannedStep_Cause, string>> = {
 };
 
 /** Adds `detail`, the step's reason and warnings in one sentence, as `--json` and the exported client show them. */
-export function withOldDetail(step: PlannedStep): PlannedStep {
+export function withDetail(step: PlannedStep): PlannedStep {
   const { reason = '', warnings } = step;
   return { ...step, reason, detail: [reason, ...warnings.map((text) => WARNING + text)].filter(Boolean).join('; ') };
 }

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 
 import { create, PlannedStep_Cause, PlannedStepSchema } from './index.js';
-import { CAUSE_SENTENCES, withOldDetail } from './old-sentences.js';
+import { CAUSE_SENTENCES, withDetail } from './sentences.js';
 
 const { NO_CAUSE, NEW_DATA, NEW_LABELS, JOB_RUNS_AGAIN, HAS_COMPLETED, IS_RETRIED, STARTS_AGAIN } = PlannedStep_Cause;
 
@@ -19,7 +19,7 @@ describe('a planned step', () => {
     ['it is stopped, and starts again', STARTS_AGAIN, []],
     ['warning: it keeps its old labels', NO_CAUSE, ['it keeps its old labels']],
   ])('has the detail "%s"', (detail, cause, warnings) => {
-    const sent = withOldDetail(create(PlannedStepSchema, { cause, reason: CAUSE_SENTENCES[cause], warnings }));
+    const sent = withDetail(create(PlannedStepSchema, { cause, reason: CAUSE_SENTENCES[cause], warnings }));
     expect(sent.detail).toBe(detail);
   });
 });
@@ -40,7 +40,7 @@ const RENDERERS = 'src/{cli/swarmctl/{stack,render,service,nouns,pages},client/t
 
 function linesThat(pattern: RegExp, files: string): readonly string[] {
   return globSync(files)
-    .filter((file) => !/\.(test|test-helper|gen)\.ts$|\/gen\/|old-sentences/.test(file))
+    .filter((file) => !/\.(test|test-helper|gen)\.ts$|\/gen\/|api\/sentences/.test(file))
     .flatMap((file) =>
       readFileSync(file, 'utf8')
         .split('\n')
