@@ -44,8 +44,8 @@ function replyLost(): SwarmError {
 }
 
 /**
- * A cluster of real nodes on virtual time, determined by a seed. Time only advances in {@link step}, {@link until} and
- * {@link wait}. Everything awaited elsewhere must need no time.
+ * A cluster of real nodes on virtual time, determined by a seed. Time only advances in `step`, `until` and
+ * `wait`. Everything awaited elsewhere must need no time.
  */
 export class SimCluster {
   readonly clock = new SimClock();
