@@ -1,16 +1,9 @@
 import { ABILITY_LABEL_PREFIX, type Node } from '../api/index.js';
 
-/** A protocol level, which includes all lower ones, or the name of something that depends on the node's set-up. */
+/** A release's protocol level, or the name of something that depends on the node's set-up. */
 export type Ability = number | string;
 
-/** Each protocol level stands for all that a release has added, to agents and to managers. */
-export const SINCE_0_9 = 9;
-export const SINCE_0_10 = 10;
-export const SINCE_0_11 = 11;
-export const SINCE_0_12 = 12;
-export const SINCE_0_13 = 13;
-export const SINCE_0_14 = 14;
-export const SINCE_0_15 = 15;
+/** Each release announces a higher level than the one before. */
 export const PROTOCOL_LEVEL = 16;
 
 const LEVEL_LABEL = `${ABILITY_LABEL_PREFIX}protocol`;
@@ -39,10 +32,8 @@ export function protocolLevelOf(node: Pick<Node, 'description'>): number {
   return Number(node.description?.engine?.labels[LEVEL_LABEL]) || 0;
 }
 
-export function hasAbility(node: Pick<Node, 'description'>, ability: Ability): boolean {
-  const labels = node.description?.engine?.labels;
-  if (typeof ability === 'string') return labels?.[ABILITY_LABEL_PREFIX + ability] === 'true';
-  return protocolLevelOf(node) >= ability;
+export function hasAbility(node: Pick<Node, 'description'>, name: string): boolean {
+  return node.description?.engine?.labels[ABILITY_LABEL_PREFIX + name] === 'true';
 }
 
 /** The placement constraint for nodes that announce this name. A constraint cannot compare levels. */

@@ -1,5 +1,5 @@
 import { NodeRole, type Node } from '../api/index.js';
-import { hasAbility, PROTOCOL_LEVEL, protocolLevelOf } from './abilities.js';
+import { PROTOCOL_LEVEL, protocolLevelOf } from './abilities.js';
 import { isTooOld } from './oldest-release.js';
 
 type Described = Pick<Node, 'description'>;
@@ -21,13 +21,6 @@ export function awaitsUpgrade(node: Described): boolean {
 
 export function stockManagers(nodes: readonly Node[]): readonly Node[] {
   return nodes.filter((node) => node.role === NodeRole.MANAGER && isStock(node));
-}
-
-/** The managers that have described themselves, and lack the ability. */
-export function managersWithout(nodes: readonly Node[], ability: number): readonly Node[] {
-  return nodes.filter(
-    (node) => node.role === NodeRole.MANAGER && node.description?.engine !== undefined && !hasAbility(node, ability),
-  );
 }
 
 export function stockManagersWords(names: readonly string[]): string {
