@@ -60,6 +60,7 @@ export class TestWorld {
   members: readonly GroupMember[] = [];
   /** Set if nothing listens on the socket. */
   socketProblem: SocketProblem | undefined;
+  checkRelease: NonNullable<World['checkRelease']> = () => Promise.resolve();
   /** Replaces the channel to the manager. */
   channel: RpcChannel | undefined;
   /** Serves the dashboard. */
@@ -160,6 +161,7 @@ export class TestWorld {
         this.dialled.push(`context ${name}`);
         return this.connect();
       },
+      checkRelease: this.checkRelease,
       socketProblem: async () => this.socketProblem,
     });
     return { code, out: this.terminal.out, err: this.terminal.err };

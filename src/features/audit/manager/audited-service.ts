@@ -6,7 +6,7 @@ import { mapHandlers, type AnyHandler, type BoundService } from '../../../rpc/in
 import type { Store } from '../../../store/index.js';
 import { resultOf, SOCKET_USER, TOKENS_READ, type AuditLog, type AuditEvent } from './audit-log.js';
 import { objectName } from './object-name.js';
-import { detailsOf, isInspection, subjectOf } from './subject.js';
+import { detailsOf, isGreeting, isInspection, subjectOf } from './subject.js';
 
 /** Matches the methods that only read. All others are logged, so a new one is logged by default. */
 const ONLY_READS = /^(Get(?!UnlockKey)|List|Read|Check|Examine|Explain|Plan|Compare|Watch|Subscribe)/;
@@ -36,6 +36,7 @@ export function auditedService(
     };
     const ifRefused = (request: unknown) => (outcome: CallResult) => {
       if (!('error' in outcome) || !isSwarmError(outcome.error, Code.PERMISSION_DENIED)) return;
+      if (isGreeting(method, request as object)) return;
       audit.refused(auditEventOf(request), outcome.error.message);
     };
     if ((role ?? 'admin') === 'admin' && readsTokens(method)) {

@@ -7,6 +7,7 @@ import {
   Tunnels,
   Variables,
   type Annotations,
+  type ExamineRequest,
   type TunnelMessage,
   type UpdateVariablesRequest,
 } from '../../../api/index.js';
@@ -42,6 +43,11 @@ export function isInspection(method: DescMethod, request: object): boolean {
   const { part } = request as TunnelMessage;
   if (method.parent !== Tunnels || part.case !== 'start') return false;
   return part.value.kind.case === 'task' && part.value.kind.value.action.case === 'inspect';
+}
+
+/** Whether the call asks only about the manager itself, as every client does by itself to learn its release. */
+export function isGreeting(method: DescMethod, request: object): boolean {
+  return method === Operator.method.examine && !(request as ExamineRequest).askMembers;
 }
 
 /** What a call does, and to what. */
