@@ -8,11 +8,13 @@ import { REPOSITORY } from '../runner/repository.js';
 export const EARLIER_RELEASE = OLDEST_RELEASE;
 export const EARLIER_COMMIT = 'd496b76f';
 
-export const EARLIER_CACHE = `/var/cache/swarmkit-ts/programs-${EARLIER_COMMIT}`;
+export function cacheOf(commit: string): string {
+  return `/var/cache/swarmkit-ts/programs-${commit}`;
+}
 
 export function isEarlierAvailable(): boolean {
   return (
-    existsSync(`${EARLIER_CACHE}/bin`) ||
+    existsSync(`${cacheOf(EARLIER_COMMIT)}/bin`) ||
     spawnSync('git', ['cat-file', '-e', EARLIER_COMMIT], { cwd: REPOSITORY }).status === 0
   );
 }

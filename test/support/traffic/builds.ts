@@ -3,7 +3,7 @@ import { rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import type { Lab } from '../lab/lab.js';
-import { EARLIER_CACHE, EARLIER_COMMIT } from '../releases/commits.js';
+import { cacheOf, EARLIER_COMMIT } from '../releases/commits.js';
 import { REPOSITORY } from '../runner/repository.js';
 import { shell } from './shell.js';
 
@@ -14,10 +14,11 @@ export function installPresent(lab: Lab): Promise<string> {
   return install(lab, REPOSITORY);
 }
 
-/** Installs the previous release, which is built once on each machine. Returns the path of swarmd. */
-export async function installEarlier(lab: Lab): Promise<string> {
-  if (!existsSync(EARLIER_CACHE)) await buildEarlier(lab, EARLIER_COMMIT, EARLIER_CACHE);
-  return install(lab, EARLIER_CACHE);
+/** Installs a release, by default the previous one. Each is built once on a machine. Returns the path of swarmd. */
+export async function installEarlier(lab: Lab, commit = EARLIER_COMMIT): Promise<string> {
+  const cached = cacheOf(commit);
+  if (!existsSync(cached)) await buildEarlier(lab, commit, cached);
+  return install(lab, cached);
 }
 
 /** Each installation has its own Node.js, so that it shares no memory with other programs on this machine. */
