@@ -41,7 +41,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         new Option('--prune', 'remove services that are no longer in the project'),
         new Option(
           '--new-defaults',
-          'apply the current defaults to services from earlier releases, which replaces their tasks',
+          'apply the current defaults to services that lack them, which replaces their tasks',
         ),
         new Option('--with-registry-auth', "send this machine's registry logins to the swarm"),
         new Option('-y, --yes', 'do not prompt for confirmation; required without a terminal'),
