@@ -14,7 +14,7 @@ await Promise.all([serve(publicPort, answerInPublic), ...privatePorts.map((port)
 console.log('listening');
 
 function serve(port, answer) {
-  const server = createServer(async (request, response) => {
+  const record = async (request, response) => {
     // An engine cancels its other uploads when one has failed.
     const body = await buffer(request).catch(() => Buffer.alloc(0));
     const login = Buffer.from(request.headers.authorization?.split(' ')[1] ?? '', 'base64').toString();
@@ -22,7 +22,8 @@ function serve(port, answer) {
     const texts = new Set(content.toString('latin1').match(/[\w-]{8,}/g));
     console.log(port, request.method, request.url, login, ...texts);
     response.writeHead(...answer(request, body)).end();
-  });
+  };
+  const server = createServer((request, response) => void record(request, response));
   return once(server.listen(port, '127.0.0.1'), 'listening');
 }
 
