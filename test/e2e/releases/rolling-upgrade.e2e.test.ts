@@ -45,10 +45,8 @@ requires({ ...PROXY_LAB, earlierRelease: true })('a Compose project in a swarm o
     eventually(async () => expect(await swarm.swarmctl('proxy status')).toContain('Nodes: n1, n2, n3\n'), HEAVY);
 
   const doors = () => swarm.hosts.map(({ namespace: { address } }) => ({ address, ca: '' }));
-  const failuresDuring = (what: string, work: () => Promise<unknown>) =>
-    failedPosts(what, doors(), 'http://shop.test', work);
   const expectNoLoss = async (what: string, work: () => Promise<unknown>) =>
-    expect(await failuresDuring(what, work)).toEqual([]);
+    expect(await failedPosts(what, doors(), 'http://shop.test', work)).toEqual([]);
 
   async function upgrade(host: Host): Promise<void> {
     host.install(await swarmdAsking(swarm.lan.address, lab.makeDirectory()));
@@ -89,9 +87,9 @@ requires({ ...PROXY_LAB, earlierRelease: true })('a Compose project in a swarm o
     expect(await swarm.swarmctl('data ls -q')).toContain('shop_rows');
   });
 
-  step('loses no new connection in the last step of an upgrade, which updates the proxy', async () => {
-    const failed = await failuresDuring('the update of the proxy', () => swarm.swarmctl('proxy enable --upgrade'));
-    // A proxy that stops closes its idle connections, and a request may be on its way over one of them.
-    expect(failed.filter(({ isKept }) => !isKept)).toEqual([]);
+  step('loses no request and no task in the last step of an upgrade, which looks at the proxy', async () => {
+    const before = await containers();
+    await expectNoLoss('the update of the proxy', () => swarm.swarmctl('proxy enable --upgrade'));
+    expect(await containers()).toEqual(before);
   });
 });

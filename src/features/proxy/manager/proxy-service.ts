@@ -42,8 +42,8 @@ const STOP_GRACE_MS = 15_000;
 /** The spec of the proxy's global service. */
 export function proxyServiceSpec(settings: ProxySettings): ServiceSpec {
   // A node writes the Traefik plugin when it creates a task. Nothing reads this variable: it only changes the spec, so
-  // that the tasks are replaced when the plugin changes.
-  const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify(PLUGIN_FILES)).slice(0, 12)}`];
+  // that the tasks are replaced when the plugin changes. Stored specs have the hash of exactly this form.
+  const env = [`PLUGIN_VERSION=${hash('sha256', JSON.stringify([PLUGIN_FILES, false])).slice(0, 12)}`];
   const update = { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST, monitor: durationFromMs(1_000) };
   const port = (publishedPort: number, targetPort: number) => ({
     publishedPort,
