@@ -289,12 +289,12 @@ export class ComposeCli {
   }
 
   /**
-   * The paths of this machine that a service of any profile mounts writable. Empty if Compose cannot read all profiles,
-   * as when one of them lacks a variable.
+   * The paths of this machine that a service of any profile mounts writable. Undefined if Compose cannot read all
+   * profiles, as when one of them lacks a variable.
    */
-  async writableSources(): Promise<readonly string[]> {
+  async writableSources(): Promise<readonly string[] | undefined> {
     const { code, out } = await this.#run(['--profile=*', 'config', '--format=json']);
-    if (code !== 0) return [];
+    if (code !== 0) return undefined;
     const { services } = parseProject(out);
     return Object.values(this.#withOneProjectPath(services))
       .flatMap(({ volumes = [] }) => volumes)

@@ -42,8 +42,8 @@ const KEY = { ...emptyEntry('', 'file'), isPlain: true, size: 4, read: () => Buf
 let world: TestWorld;
 let project: object;
 let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
-/** What the project has instead if all its profiles are selected. */
-let allProfiles: object;
+/** What the project has instead if all its profiles are selected. Undefined if Compose cannot read them. */
+let allProfiles: object | undefined;
 /** The files of the checkout, by the path that is mounted. */
 let trees: Record<string, (typeof KEY)[]>;
 let details: Details[];
@@ -142,11 +142,14 @@ beforeEach(async () => {
   ];
   world.openDocker = async () => ({
     run: async (args) => {
+      const isOfAll = args.includes('--profile=*');
+      if (isOfAll && allProfiles === undefined && args.includes('--format=json'))
+        return { code: 1, out: '', err: 'a variable is missing' };
       const out =
         args[0] === 'context'
           ? 'unix:///s'
           : args.includes('config')
-            ? JSON.stringify({ name: 'shop', ...project, ...(args.includes('--profile=*') && allProfiles) })
+            ? JSON.stringify({ name: 'shop', ...project, ...(isOfAll && allProfiles) })
             : '';
       return { code: 0, out, err: '' };
     },
@@ -455,6 +458,13 @@ describe("the server's files", () => {
   it('stay in use for a folder to which a service of another profile writes', async () => {
     readsSame(fileOf('index.html', 'hello'));
     allProfiles = { services: { db: READING, renew: { image: 'certbot', volumes: [MOUNT] } } };
+    await told('--adopt=app');
+    expect(mounts()).toContain('/srv/app/web:/web');
+  });
+
+  it('stay in use if Compose cannot say what the other profiles write', async () => {
+    readsSame(fileOf('index.html', 'hello'));
+    allProfiles = undefined;
     await told('--adopt=app');
     expect(mounts()).toContain('/srv/app/web:/web');
   });

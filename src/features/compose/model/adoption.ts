@@ -31,8 +31,8 @@ export interface MatchedContainer {
 }
 
 interface Facts extends CheckoutPaths {
-  /** The paths of this checkout that a service of any profile may write to. */
-  readonly writableSources: readonly string[];
+  /** The paths of this checkout that a service of any profile may write to. Undefined if that is unknown. */
+  readonly writableSources: readonly string[] | undefined;
 }
 
 /**
@@ -281,7 +281,7 @@ function keptBinds(project: Project, matches: readonly MatchedContainer[], facts
  */
 function isFilledByServer(source: string, active: readonly string[], facts: Facts): boolean {
   const isOverlapping = (path: string): boolean => isWithin(source, path) || isWithin(path, source);
-  const hasWriter = facts.writableSources.some((path) => !active.includes(path) && isOverlapping(path));
+  const hasWriter = facts.writableSources?.some((path) => !active.includes(path) && isOverlapping(path)) ?? true;
   return hasWriter || !hasFilesAt(source, facts);
 }
 
