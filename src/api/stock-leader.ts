@@ -8,10 +8,7 @@ export function stockLeaderRefusal(action: string, otherwise?: string): SwarmErr
   return refusal(otherwise === undefined ? text : `${text}; or ${otherwise}`);
 }
 
-/**
- * For `catch`: throws {@link stockLeaderRefusal} if the manager does not know the call, else the error as it is. A
- * call that the previous release lacks too takes `explainAwaitedUpgrade`.
- */
+/** For `catch`: throws {@link stockLeaderRefusal} if the manager does not know the call, else the error as it is. */
 export function explainStockLeader(action: string, otherwise?: string): (error: unknown) => never {
   return (error) => {
     throw isSwarmError(error, Code.UNIMPLEMENTED) ? stockLeaderRefusal(action, otherwise) : error;

@@ -1,6 +1,8 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 import { create, NodeSchema, ServiceSchema, type ServiceSpecSchema } from '../../../api/index.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
+import { OLDEST_LEVEL } from '../../../specs/oldest-release.js';
 import { localImagesOf, withBuildersFirst } from '../model/builds.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Named, Project } from '../model/project.js';
@@ -118,8 +120,9 @@ describe('an image without a registry', () => {
     expect([/arch==(\w+)/.exec(JSON.stringify(db))?.[1], noted]).toEqual([wanted, ['']]);
   });
 
-  it('differs from one in a registry, which has all platforms', () => {
-    const { db } = translated({ image: 'hub.example/db', build: { platforms: ['linux/arm64', 'linux/amd64'] } });
+  it('differs from one that is pushed, which has all platforms', () => {
+    const build = { platforms: ['linux/arm64', 'linux/amd64'], isPushed: true };
+    const { db } = translated({ image: 'hub.example/db', build });
     expect(JSON.stringify(db)).not.toContain('arch==');
   });
 
@@ -212,6 +215,18 @@ describe('the file of a secret', () => {
     const { mode = 0o444, uid = '', gid = '' } = db?.secrets?.[0] ?? {};
     const marks = [db?.labels[LABEL] === '["key"]' && 'given', remarks.notes.length > 0 && 'noted'];
     expect([mode.toString(8), `${uid}:${gid}`, ...marks].filter(Boolean).join(' ')).toBe(wanted);
+  });
+
+  it.each([
+    [OLDEST_LEVEL, [expect.stringContaining('node upgrade for w1')]],
+    [PROTOCOL_LEVEL, []],
+  ])('from a laptop needs the upgrade of a node with the level %i to have finished', (level, obstacles) => {
+    const secrets = { key: { name: 'k', found: { mode: 0o600, uid: 1001, gid: 20 } } };
+    const project = { ...projectOf({ db: { secrets: [{ source: 'key' }] } }), secrets };
+    const nodes = [create(NodeSchema, { description: { hostname: 'w1', engine: { labels: abilityLabels([level]) } } })];
+    const remarks = new Remarks();
+    translate(project, { ...siteWith(), ...REMOTE, nodes }, remarks);
+    expect(remarks.obstacles).toEqual(obstacles);
   });
 });
 

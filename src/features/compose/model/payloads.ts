@@ -1,4 +1,6 @@
+import { isDown, shownNodeName } from '../../../api/index.js';
 import { listedPrivateFiles, PRIVATE_FILES_LABEL } from '../../../specs/labels.js';
+import { awaitsUpgrade } from '../../../specs/node-programs.js';
 import { deployedContainer, type DeployTarget } from './placement.js';
 import type { Named, NamedService, Payload, PayloadUse, Project, ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -26,6 +28,14 @@ export function payloadMountsOf(namedService: NamedService, deployTarget: Deploy
   const secrets = mountsOf('secrets');
   const configs = mountsOf('configs');
   const given = [...secrets, ...configs].flatMap(({ use, isGivenToUser }) => (isGivenToUser ? targetOf(use) : []));
+  const behind = deployTarget.nodes.filter((node) => awaitsUpgrade(node) && !isDown(node)).map(shownNodeName);
+  if (given.length > 0 && behind.length > 0) {
+    remarks.refuse(
+      `services.${namedService.name}`,
+      `the file of ${given.join(', ')} is private, and only upgraded nodes give it to the container's user: ` +
+        `run swarmctl node upgrade for ${behind.join(', ')}, or set its uid`,
+    );
+  }
   return {
     secrets: secrets.map(({ use }) => use),
     configs: configs.map(({ use }) => use),
