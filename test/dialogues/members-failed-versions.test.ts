@@ -93,7 +93,7 @@ describe('when the member on which a version has failed leaves the group', () =>
       await run('advance 1m');
       expect(images()).toEqual(['db:1', 'db:1']);
       expect(await findings()).toContain('paused');
-      await run(...members('db:2'), `${DEPLOY} --take-over`);
+      await run(...members('db:2'), `${DEPLOY} --replace-running`);
       if (commands[0]?.startsWith('stack stop')) await run('stack start shop', 'advance 2m');
       expect(images()).toEqual(NEW);
     },
@@ -118,7 +118,7 @@ describe('when the member on which a version has failed leaves the group', () =>
   ])('by a deployment that %s and keeps the version, that is refused', async (_way, first, edit) => {
     for (const command of first) await run(command.replace('NAME', failed), 'advance 1m');
     await run(edit(members('bad').find((line) => line.startsWith(`declare ${failed.replace('shop_', '')} `))!));
-    expect(await fail('deploy --detach --take-over')).toContain('the version that has failed on it would reach');
+    expect(await fail('deploy --detach --replace-running')).toContain('the version that has failed on it would reach');
   });
 });
 

@@ -51,7 +51,7 @@ describe('while a bad update waits', () => {
     await run(two('db:1'), DEPLOY, replicas('bad'), 'deploy --detach', 'advance 1m');
     await run('service scale shop_db=2 --detach', 'advance 1m');
     expect(images()).toEqual(['db:1', 'db:1']);
-    await run(replicas('db:2'), `${DEPLOY} --take-over`);
+    await run(replicas('db:2'), `${DEPLOY} --replace-running`);
     expect(images()).toEqual(['db:2', 'db:2', 'db:2']);
   });
 
@@ -65,7 +65,7 @@ describe('while a bad update waits', () => {
 
 it('gives members that were unhealthy before a deployment the time to rejoin', async () => {
   await run('image slow healthy=999h', ...members('slow', 3, 'patient'), 'deploy --detach', 'advance 12m');
-  await run(...members('db:1', 1, 'patient'), 'deploy --detach --take-over', 'advance 3s');
+  await run(...members('db:1', 1, 'patient'), 'deploy --detach --replace-running', 'advance 3s');
   const states = () =>
     world().store.view((tx) =>
       deploymentsOf(tx, 'shop')

@@ -81,7 +81,7 @@ describe.each([
     it('keeps the version of a member that is away while a second bad update comes', async () => {
       const [away] = nodes();
       await run('image worse start=5s unhealthy', 'advance 1m', `lose ${away}`, 'advance 1m');
-      await run(...declare('worse'), 'deploy --detach --take-over', 'advance 1m', `return ${away}`, 'advance 2m');
+      await run(...declare('worse'), 'deploy --detach --replace-running', 'advance 1m', `return ${away}`, 'advance 2m');
       expect(images()).toEqual(['db:1', 'db:1']);
     });
 
@@ -92,7 +92,7 @@ describe.each([
       expect(reached.size).toBe(1);
       // As members that need a quorum, none gets healthy before the others have started.
       const corrected = startsOf('slow');
-      await run('image slow start=1m', ...declare('slow'), 'deploy --detach --take-over', 'advance 20s');
+      await run('image slow start=1m', ...declare('slow'), 'deploy --detach --replace-running', 'advance 20s');
       expect(corrected.size).toBe(3);
     });
 

@@ -151,7 +151,7 @@ describe('under random faults', () => {
       const action = pick(['deploy', 'deploy', 'restart', 'power', 'election', 'drain', 'activate', 'activate']);
       if (action === 'deploy') await run(...declare(pick(['db:1', 'db:2', 'bad'])));
       const command = {
-        deploy: 'deploy --detach --take-over',
+        deploy: 'deploy --detach --replace-running',
         restart: 'stack restart shop --detach',
         power: `${lost.has(node) ? 'return' : 'lose'} ${node}`,
         election: 'change-leader',
@@ -166,7 +166,7 @@ describe('under random faults', () => {
       ...[...lost].map((node) => `return ${node}`),
       ...['w1', 'w2', 'w3'].map((node) => `node activate ${node}`),
     );
-    await run('advance 30s', ...declare('db:3'), `${DEPLOY} --take-over`);
+    await run('advance 30s', ...declare('db:3'), `${DEPLOY} --replace-running`);
     expect([losses, images(), nodes()]).toEqual([[], ['db:3', 'db:3', 'db:3'], ['w1', 'w2', 'w3']]);
   });
 });
@@ -195,7 +195,7 @@ describe('an update of a group that is not healthy', () => {
 
   it('does not take the majority, and tells the way on', async () => {
     await run(...members('db:1'), `declare db3 bad volume=v3 ${MEMBER}`, 'deploy --detach', 'advance 1m');
-    await run(...members('db:2', 1), 'deploy --detach --take-over', 'advance 2m');
+    await run(...members('db:2', 1), 'deploy --detach --replace-running', 'advance 2m');
     const [, command = ''] =
       /update-waits: .*shop_db3, which is not healthy.*swarmctl (.*)/.exec(await findings()) ?? [];
     expect(images()).toEqual(['db:1', 'db:1']);

@@ -294,7 +294,7 @@ it("lets the role deploy use the swarm's repository, and neither get its keys no
   await cluster.step(3_000);
   const check = all('service').find((service) => nameOf(service).startsWith('swarmkit-check-'));
   assert(check);
-  expect(await logsOf(check.id)).toEqual([]);
+  await expect(logsOf(check.id)).rejects.toThrow('needs the role admin');
   await cluster.wait(checking);
   expect((await run('cluster backup --off')).err).toContain("backup jobs use the swarm's repository (shop_changed");
 });

@@ -215,7 +215,7 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
     const removal = (one: ShownService): string =>
       stackOf(one) ? `stack rm ${stackOf(one)}` : `service rm ${one.Spec.Name}`;
     for (const line of new Set(strays.map(removal))) await this.run(line);
-    const line = `${await this.deployment(this.project)} --prune --take-over --timeout ${CORRECTION_WAIT_LIMIT}`;
+    const line = `${await this.deployment(this.project)} --prune --replace-running --timeout ${CORRECTION_WAIT_LIMIT}`;
     const { code, text } = await this.run(line);
     // An interrupted move takes a moment to end. Until then, a deployment refuses to stop tasks for its volume.
     assert(code === 0 || /is being moved[^]*nothing was changed/.test(text), `swarmctl ${line}: ${text}`);

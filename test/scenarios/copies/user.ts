@@ -197,7 +197,7 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     return outcome;
   }
 
-  deploy(flags = '--prune --take-over'): Promise<Outcome> {
+  deploy(flags = '--prune --replace-running'): Promise<Outcome> {
     return this.attempt(() => {
       this.habits.note?.(`> edits ${JSON.stringify(this.edits)}`);
       const checkout = { file: stackFile(this.shape, this.edits), tracked: [`${FOLDER}/logo.png`] };

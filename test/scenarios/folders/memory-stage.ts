@@ -90,7 +90,7 @@ export class MemoryStage implements Stage, Disposable {
     writeFileSync(path, '');
     using disk = processDocker();
     this.#useTools(disk, simulatedTools(new Map([[path, file]]), 'node1'), directory, project);
-    return await this.#change(['deploy', '-f', path, '--take-over', ...flags]);
+    return await this.#change(['deploy', '-f', path, '--replace-running', ...flags]);
   }
 
   rollBack(revision: number): Promise<string> {

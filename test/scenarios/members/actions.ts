@@ -92,7 +92,7 @@ async function loseNode(user: GroupUser): Promise<string> {
 function deploy(user: GroupUser, flaw?: Flaw): Promise<unknown> {
   const { shape } = user.anyGroup();
   user.images.set(shape, user.newImage(shape, flaw));
-  return user.deploy(`--take-over ${detach(user)}`);
+  return user.deploy(`--replace-running ${detach(user)}`);
 }
 
 /** The next deployment brings the member back. */

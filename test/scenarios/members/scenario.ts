@@ -84,7 +84,7 @@ async function correct(user: GroupUser): Promise<void> {
 }
 
 async function deployCorrection(user: GroupUser): Promise<void> {
-  const { code, text } = await user.deploy('--take-over --detach');
+  const { code, text } = await user.deploy('--replace-running --detach');
   assert(code === 0, `the correction is refused: ${text}`);
 }
 

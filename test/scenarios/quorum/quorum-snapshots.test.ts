@@ -95,6 +95,8 @@ describe('managers that all go back to disk snapshots of different times', { tim
 
   it('stop the other history under a leader that reports nothing about its log', async () => {
     const world = await forked(GAP, 'older');
+    // With a stock manager, an election takes ten times as long.
+    await world.cluster.step(60_000);
     await world.untilNewerRefuse();
     await world.recover();
     expect(world.secrets()).toHaveLength(2);

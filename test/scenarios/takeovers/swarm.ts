@@ -45,6 +45,8 @@ export class ComposeSwarm {
   reportsFiles = false;
   /** The user's folders on the manager, by directory. */
   readonly #checkouts = new Map<string, Checkout>();
+  /** What the terminal can read, by path. */
+  readonly #files = new Map<string, string | Uint8Array>();
   #shell: Shell | undefined;
 
   constructor(
@@ -69,7 +71,7 @@ export class ComposeSwarm {
     const { manager, clock } = cluster;
     const channel = () => cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET);
     const world = { clock, channel, pass: (ms: number) => cluster.step(ms) };
-    const files = new Map<string, string | Uint8Array>();
+    const files = this.#files;
     this.#shell = new Shell(
       world,
       cluster.random.fork(),
@@ -129,6 +131,7 @@ export class ComposeSwarm {
   /** Gives the user a folder on the manager, and returns the path of its Compose file. */
   checkOut(checkout: Checkout, directory = LAPTOP_DIRECTORY): string {
     this.#checkouts.set(directory, checkout);
+    this.#files.set(`${directory}/${FILE_NAME}`, JSON.stringify(checkout.file));
     return `${directory}/${FILE_NAME}`;
   }
 

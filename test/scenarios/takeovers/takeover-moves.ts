@@ -38,7 +38,7 @@ const MEDDLING: readonly ComposeMove[] = [
   meddling('deploys again', (user) => {
     // Beside Compose, a deployment without the flag is a second copy, which begins empty as its plan says.
     const hasBegun = user.stage.runningServices(user.stack).length > 0;
-    return user.run(`${user.deployment()} ${hasBegun ? '--take-over' : user.adoptFlag}`);
+    return user.run(`${user.deployment()} ${hasBegun ? '--replace-running' : user.adoptFlag}`);
   }),
   meddling('moves the database', (user) => {
     const node = user.pick(user.stage.nodes.filter((one) => one !== user.setup.home));

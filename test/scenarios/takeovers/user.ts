@@ -164,7 +164,7 @@ export class ComposeUser extends ShellUser<TakeoverStage, ComposeUser> {
 
   /** While the stack was removed, a move may have separated the volumes of a service. */
   async #redeploy(): Promise<Outcome> {
-    const outcome = await this.run(`${this.deployment()} --prune --take-over`);
+    const outcome = await this.run(`${this.deployment()} --prune --replace-running`);
     const [, node = '', volume] = /is on (\w+), but its volume (\S+) is on \w+: bring them/.exec(outcome.text) ?? [];
     if (outcome.code !== 0 && volume !== undefined) await this.#moveReplacing(volume, node);
     return outcome;

@@ -329,10 +329,13 @@ export class ComposeCli {
 
   /** The absolute paths of the Compose files. Undefined if one of them is read from standard input. */
   async files(): Promise<readonly string[] | undefined> {
-    const { selection, input } = this.invocation;
-    if (input !== undefined) return undefined;
-    const named = selection.flatMap((flag) => /^--file=(.*)/s.exec(flag)?.[1] ?? []);
-    const paths = named.length > 0 ? named : await this.#foundFiles();
+    return this.invocation.input === undefined ? this.filesOnDisk() : undefined;
+  }
+
+  /** The absolute paths of the Compose files, except the one on standard input. */
+  async filesOnDisk(): Promise<readonly string[]> {
+    const named = this.invocation.selection.flatMap((flag) => /^--file=(.*)/s.exec(flag)?.[1] ?? []);
+    const paths = named.length > 0 ? named.filter((path) => path !== '-') : await this.#foundFiles();
     return paths.map((path) => this.deps.machine.files.absolute(path));
   }
 

@@ -193,7 +193,7 @@ describe('a build', () => {
       const first = result;
       const name = deployedImage();
       result = imageOf('own', '5.5.1');
-      expect((await deploy('--yes --detach --take-over --push')).out).toContain('shop_web: stays');
+      expect((await deploy('--yes --detach --replace-running --push')).out).toContain('shop_web: stays');
       expect([deployedImage(), images.get(name.split('@')[0] ?? '')]).toEqual([name, first]);
       expect([name.endsWith(OLD), count('push')]).toEqual(image === undefined ? [false, 0] : [true, 1]);
     },
@@ -223,7 +223,9 @@ describe('the programs of a changed deployment', () => {
       return docker.run(args, options, signal);
     };
     world.openDocker = async () => ({ ...docker, run });
-    expect(await world.runInTime('stack deploy shop --yes --detach --take-over --prune')).toMatchObject({ code: 0 });
+    expect(await world.runInTime('stack deploy shop --yes --detach --replace-running --prune')).toMatchObject({
+      code: 0,
+    });
     return [...Map.groupBy(starts, ({ atMs }) => atMs).values()].map((step) => step.map(({ name }) => name).sort());
   }
 
@@ -269,7 +271,7 @@ describe("a build beside the backups' keys", () => {
     services = { web: copying('main') };
     expect(await deploy()).toMatchObject({ code: 0 });
     baseSteps += '#5 [2/2] ONBUILD COPY . /\n';
-    expect(await deploy('--yes --detach --take-over')).toMatchObject(refused);
+    expect(await deploy('--yes --detach --replace-running')).toMatchObject(refused);
   });
 });
 
@@ -287,7 +289,7 @@ describe('a build without a cache', () => {
       ...imageOf(`build ${calls.length}`, compose),
       RootFS: { Layers: [...(base.RootFS?.Layers ?? []), `build ${calls.length}`] },
     };
-    expect(await deploy(`--yes --detach --take-over ${flags}`.trim())).toMatchObject({ code: 0 });
+    expect(await deploy(`--yes --detach --replace-running ${flags}`.trim())).toMatchObject({ code: 0 });
     return deployedImage() !== before;
   }
 
@@ -320,7 +322,7 @@ describe('a build without a cache', () => {
     services = { web: { build: { ...build, dockerfile_inline: 'FROM base\nADD https://example.org/x /' } } };
     const note = 'replaces the tasks of web, because an ADD may download';
     expect((await deploy()).err).toContain(note);
-    expect((await deploy('--yes --detach --take-over')).err).not.toContain(note);
+    expect((await deploy('--yes --detach --replace-running')).err).not.toContain(note);
   });
 
   it('is refused with a list of ignored files that Docker cannot read', async () => {
@@ -346,7 +348,7 @@ describe('a build without a cache', () => {
   async function plannedImage(flags = ''): Promise<string | undefined> {
     const own = `build ${calls.length}`;
     result = { ...imageOf(own), RootFS: { Layers: [...(base.RootFS?.Layers ?? []), own] } };
-    const { out } = await world.run(`stack deploy shop --yes --detach --take-over ${flags}`.trim());
+    const { out } = await world.run(`stack deploy shop --yes --detach --replace-running ${flags}`.trim());
     return /new image.*/.exec(out.replaceAll(/\n {3,}/g, ' '))?.[0];
   }
 
@@ -371,11 +373,11 @@ describe('a build without a cache', () => {
     expect(await plannedImage()).toBeUndefined();
     expect(await plannedImage('--no-cache')).toBe('new image (--no-cache)');
     result = { ...result, Id: 'other', RootFS: { Layers: ['base', 'other'] } };
-    expect((await deploy('--yes --detach --take-over --no-cache')).out).toContain('the image is new: --no-cache');
+    expect((await deploy('--yes --detach --replace-running --no-cache')).out).toContain('the image is new: --no-cache');
     [source, result] = ['two', { ...result, Id: 'third', RootFS: { Layers: ['base', 'third'] } }];
-    expect((await deploy('--yes --detach --take-over --json')).out).toMatch(/"imageCauses": \[\s*"files"\s*\]/);
+    expect((await deploy('--yes --detach --replace-running --json')).out).toMatch(/"imageCauses": \[\s*"files"\s*\]/);
     services = { web: { build, environment: { A: '1' } } };
-    expect((await deploy('--yes --detach --take-over --json')).out).not.toContain('imageCauses');
+    expect((await deploy('--yes --detach --replace-running --json')).out).not.toContain('imageCauses');
   });
 
   it('changes nothing in a service without a record of the parts, and knows the reasons from its next image on', async () => {
@@ -422,7 +424,7 @@ describe('a build without a cache', () => {
     const image = () => imageOfSpec(world.store.view((tx) => tx.find('service', by.name('shop_web')))[0]?.spec?.task);
     const before = image();
     result = imageOf('other');
-    await deploy('--yes --detach --take-over');
+    await deploy('--yes --detach --replace-running');
     expect(image()).not.toBe(before);
   });
 
@@ -439,7 +441,7 @@ describe('a build without a cache', () => {
   it('changes nothing in a service that has no record of its inputs', async () => {
     await deploy();
     await world.run('service update shop_web --label-rm com.docker.stack.image.inputs --detach');
-    expect((await deploy('--yes --detach --take-over')).out).toContain('shop_web: stays');
+    expect((await deploy('--yes --detach --replace-running')).out).toContain('shop_web: stays');
     expect(await isReplaced()).toBe(true);
   });
 });
@@ -459,7 +461,7 @@ it('names a shared build after the service that takes requests, unless the stack
 describe('a build beside the name of a registry', () => {
   const IMAGE = 'hub.example:5000/vendor/app:1';
   const COPY = /^swarmkit.invalid\/hub.example.5000\/vendor\/app:\w{12}$/;
-  const again = (flags = '') => deploy(`--yes --detach --take-over ${flags}`.trim());
+  const again = (flags = '') => deploy(`--yes --detach --replace-running ${flags}`.trim());
   const having = (keys: ProjectService) => void (services = { web: { build: {}, image: IMAGE, ...keys } });
   beforeEach(() => having({}));
 
@@ -619,7 +621,7 @@ describe('an image of a registry', () => {
     expect((await deploy('--plan')).err).toContain('the tag m:latest has moved');
     services = { ...services, worker: { image: 'm:latest', pull_policy: 'always' } };
     expect((await deploy('--plan')).out).toContain('shop_web: changes');
-    await deploy('--yes --detach --take-over');
+    await deploy('--yes --detach --replace-running');
     expect(allImages()).toEqual([`m:latest@${NEW}`, `m:latest@${NEW}`]);
   });
 
@@ -650,7 +652,7 @@ it.each([
   images.set('mine:latest', result);
   await deploy();
   unreadable = name;
-  expect(await deploy('--yes --detach --take-over')).toMatchObject({
+  expect(await deploy('--yes --detach --replace-running')).toMatchObject({
     code: 1,
     err: expect.stringContaining('the engine has failed'),
   });

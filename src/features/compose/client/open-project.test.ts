@@ -302,7 +302,7 @@ describe('--adopt', () => {
     const seen = [];
     for (const more of [{}, {}, { pull_policy: 'always' }, {}]) {
       write({ ...DB, ...more });
-      await deploy('--take-over');
+      await deploy('--replace-running');
       seen.push(spec()?.image);
     }
     expect(seen).toEqual([RUNNING, RUNNING, `postgres:15@${NEWEST}`, `postgres:15@${NEWEST}`]);
@@ -361,7 +361,7 @@ describe('--adopt', () => {
     ];
     expect(aliases()).toEqual(wanted);
     await rememberAdopted({ aliases: [{ service: 'db', name: 'app-db-1' }] });
-    expect(await deploy('--take-over')).toMatchObject({ code: 0 });
+    expect(await deploy('--replace-running')).toMatchObject({ code: 0 });
     expect(aliases()).toEqual(wanted);
   });
 

@@ -49,7 +49,7 @@ export async function checkPreviewEnvFiles(deps: Deps, project: Project, remarks
   for (const { path } of ofActive.filter((one) => isWithheld(one.path)))
     refuse(path, 'a service has it as its env_file', 'replace that with env_file: !override in a second Compose file');
 
-  const ofIncludes = (await includedEnvFiles(deps, (await compose.files()) ?? [])).filter(isWithheld);
+  const ofIncludes = (await includedEnvFiles(deps)).filter(isWithheld);
   for (const path of new Set(ofIncludes))
     refuse(path, 'an included project reads it', 'give that entry under include another env_file');
 
@@ -74,22 +74,31 @@ function isMounted({ services, secrets = {}, configs = {} }: Project, path: stri
 }
 
 /** The env files that Compose reads for the projects under `include`, whatever its flags say. It prints none of them. */
-async function includedEnvFiles(deps: Deps, files: readonly string[], seen = new Set<string>()): Promise<string[]> {
-  const { parse } = await import('yaml');
+async function includedEnvFiles(deps: Deps): Promise<readonly string[]> {
+  const { compose, docker, machine } = deps;
   const found: string[] = [];
-  for (const file of files.filter((one) => !seen.has(one) && deps.docker.exists(one))) {
-    seen.add(file);
-    const text = decodeText(await deps.machine.readFile(file, FILE_BYTES_MAX), file);
-    if (!text.includes('include')) continue;
-    const written = parse(text, { logLevel: 'silent', merge: true }) as { include?: (string | Include)[] } | null;
-    const absolute = (paths: Include['path'] = []) => [paths].flat().map((path) => resolve(dirname(file), path));
-    for (const entry of written?.include ?? []) {
-      const { path, project_directory, env_file }: Include = typeof entry === 'string' ? { path: entry } : entry;
+  // The loop below also visits the files that `search` adds.
+  const files = new Set(await compose.filesOnDisk());
+  const search = async (text: string, folder: string): Promise<void> => {
+    const absolute = (paths: Include['path'] = []) => [paths].flat().map((path) => resolve(folder, path));
+    for (const { path, project_directory, env_file } of await includesIn(text)) {
       const included = absolute(path);
-      const [folder = dirname(included[0] ?? file)] = absolute(project_directory);
-      found.push(...(env_file === undefined ? [join(folder, DOT_ENV)] : absolute(env_file)));
-      found.push(...(await includedEnvFiles(deps, included, seen)));
+      const [home = dirname(included[0] ?? folder)] = absolute(project_directory);
+      found.push(...(env_file === undefined ? [join(home, DOT_ENV)] : absolute(env_file)));
+      for (const file of included) files.add(file);
     }
+  };
+  await search(compose.invocation.input ?? '', compose.invocation.directory);
+  for (const file of files) {
+    if (docker.exists(file))
+      await search(decodeText(await machine.readFile(file, FILE_BYTES_MAX), file), dirname(file));
   }
   return found;
+}
+
+async function includesIn(text: string): Promise<readonly Include[]> {
+  if (!text.includes('include')) return [];
+  const { parse } = await import('yaml');
+  const written = parse(text, { logLevel: 'silent', merge: true }) as { include?: (string | Include)[] } | null;
+  return (written?.include ?? []).map((entry) => (typeof entry === 'string' ? { path: entry } : entry));
 }
