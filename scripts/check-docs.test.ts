@@ -104,7 +104,7 @@ it('ties the stored kinds to their table', () => {
 });
 
 it('limits the words of all pages together', () => {
-  const half = 'word '.repeat(37_500);
+  const half = 'word '.repeat(34_250);
   expect(sizeProblems([half, half])).toEqual([]);
-  expect(sizeProblems([half, half, 'more'])).toEqual([expect.stringContaining('has 75001 words, and may have 75000')]);
+  expect(sizeProblems([half, half, 'more'])).toEqual([expect.stringContaining('has 68501 words, and may have 68500')]);
 });

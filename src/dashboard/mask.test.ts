@@ -170,12 +170,10 @@ async function markedWorld(hasStore: boolean): Promise<ServedSwarm> {
   const world = new ServedSwarm();
   await plantMarkers(world.swarm, world.clock.nowMs());
   await plantDeployment(world.swarm);
-  const { stopStack, startStack, restartStack } = world.swarm.deployments;
   const { store: _, ...remote } = world.manager;
   const line = { data: Buffer.from('printed password=as-it-is'), attrs: [{ key: 'MODE', value: MARKER }] };
   world.manager = {
     ...(hasStore ? world.manager : remote),
-    deployments: { ...world.manager.deployments, stopStack, startStack, restartStack },
     restores: {
       listSnapshots: async () =>
         create(ListSnapshotsResponseSchema, {

@@ -42,6 +42,7 @@ test('a stack tells what each revision changed, and goes back as planned', async
   expect(planned.steps.filter((step) => step.includes('variable'))).toEqual(['web: variable MODE changes']);
   expect(await perform(ROLLBACK, planned)).toMatchObject({ status: 204 });
   expect(await get('/stacks')).toEqual([{ name: 'shop', revisions: 3, present: { number: 3, state: 'new' } }]);
+  await world.clock.advance(1_000);
   expect(await perform(ROLLBACK, planned)).toMatchObject({ status: 409 });
 });
 

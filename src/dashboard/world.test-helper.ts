@@ -33,8 +33,6 @@ export class StoredSwarm {
   readonly store: MemoryStore;
   readonly manager: Manager;
   readonly channel: LocalChannel;
-  /** Not in `manager`, which so stands for a leader without deployments. */
-  readonly deployments: Manager['deployments'];
   readonly #clock: Clock;
   readonly #planning: Planning;
 
@@ -63,10 +61,10 @@ export class StoredSwarm {
         log: { changesSince: () => undefined, status: () => ({ memberId: 1n, committedIndex: 0n }) },
       },
     );
-    this.channel = new LocalChannel([control, watch.service(), planning.explain.service()], () => undefined);
-    this.manager = managerAt(this.channel, this.store);
     const deployments = createDeployments({ ...deps, automation, readBarrier: async () => undefined });
-    this.deployments = managerAt(new LocalChannel([deployments.service()], () => undefined)).deployments;
+    const services = [control, watch.service(), planning.explain.service(), deployments.service()];
+    this.channel = new LocalChannel(services, () => undefined);
+    this.manager = managerAt(this.channel, this.store);
   }
 
   /** Runs the scheduler, which plans need. */

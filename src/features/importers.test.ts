@@ -16,6 +16,8 @@ const IMPLEMENTATIONS = [
   'src/executors/docker/takeovers/saved-log.ts',
   // `LocalVolumes`, `MountedFiles`, `NodeContainers` and `ContainerFiles`, for `data`
   'src/executors/docker/volumes/container-files.ts',
+  'src/executors/docker/volumes/dropped-volumes.ts',
+  'src/executors/docker/volumes/task-asides.ts',
   'src/executors/docker/takeovers/handback.ts',
   'src/executors/docker/volumes/local-volumes.ts',
   'src/executors/docker/volumes/mounted-files.ts',

@@ -279,10 +279,7 @@ test("an admin's bind mount cannot be kept, entered or brought back", async () =
     return world.visit('POST /do', cookie, { action, version });
   };
   expect(await click({ kind: 'rollback', service })).toMatchObject(refusal('previous spec'));
-  for (const { deployments } of [world.manager, world.swarm]) {
-    world.manager = { ...world.manager, deployments };
-    expect(await click({ kind: 'rollback-stack', stack: 'shop', revision: 1 })).toMatchObject(refusal('revision 1'));
-  }
+  expect(await click({ kind: 'rollback-stack', stack: 'shop', revision: 1 })).toMatchObject(refusal('revision 1'));
   expect(await click({ kind: 'restart', service })).toMatchObject({ status: 204 });
   expect(await update(world, 'deploy', spec(), '&rollback=previous')).toMatchObject({ status: 200 });
   expect(await click({ kind: 'stop-stack', stack: 'blog' })).toMatchObject(refusal('--stack-add blog'));

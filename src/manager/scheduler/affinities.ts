@@ -44,15 +44,17 @@ export class Affinities {
   readonly #mates = new WeakMap<Group, readonly Mate[]>();
   /** The last change of each object, if it caused an error. While there are any, no task that may be tied is placed. */
   readonly #unread = new Map<string, Change>();
+  readonly #nodes: () => readonly NodeInfo[];
   /** Whether there was an error since the last {@link retry}. */
   hasFailed = false;
 
   constructor(
-    private readonly cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
+    cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
     tasks: ReadonlyMap<string, Task>,
     private readonly supervisor?: Supervisor,
   ) {
-    this.data = new DataPlaces(cluster.node.bind(cluster), () => cluster.nodes);
+    this.#nodes = () => cluster.nodes;
+    this.data = new DataPlaces(cluster.node.bind(cluster), this.#nodes);
     this.groups = new GroupPlaces({
       tasks,
       record: (volume) => this.data.record(volume),
@@ -129,7 +131,7 @@ export class Affinities {
   #withIsolation(task: Task, affinity: Affinity | undefined): Affinity | undefined {
     const mates = affinity?.mates && this.groups.groupOf(task)?.services;
     const isRouted = isRoutedTask(task) || mates?.some(({ spec }) => hasHostLabel(spec)) === true;
-    const need = isRouted && affinity?.group === undefined ? isolationNeed(task, this.cluster.nodes) : undefined;
+    const need = isRouted && affinity?.group === undefined ? isolationNeed(task, this.#nodes()) : undefined;
     return need === undefined ? affinity : { ...affinity, needs: [...needsOf(task.spec), need] };
   }
 

@@ -112,9 +112,9 @@ describe('a node that joins again', () => {
       putDataRecord(tx, new SeededRandom(1), { ...record, formerCopies: [], replaced });
     });
     await swarm.cluster.wait(update ?? Promise.resolve());
-    // The leader looks when the node connects, as it does after the upgrade.
-    await swarm.lose(swarm.home);
-    swarm.cluster.start(swarm.home);
+    // The next leader migrates the record, and looks when the node connects, as after the upgrade.
+    swarm.cluster.crash(swarm.cluster.manager, 'process');
+    swarm.cluster.start(swarm.cluster.manager);
     await swarm.cluster.step(30_000);
     await run(UNDO);
     expect(swarm.found('shop_pg')).toContain('later');

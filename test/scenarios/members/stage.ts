@@ -108,6 +108,7 @@ export class GroupStage implements ShellStage {
   save(file: object): string {
     const path = `/shop/compose${this.#files.size}.yaml`;
     this.#files.set(path, file);
+    this.#shell.files.set(path, JSON.stringify(file));
     return path;
   }
 

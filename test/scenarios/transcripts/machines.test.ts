@@ -28,7 +28,7 @@ it('node-upgrade', async () => {
   const machines = ['m1', 'm2', 'm3'].map((name) =>
     Object.assign(fleet.add(name), { role: 'manager', running: 'npm', doctor }),
   );
-  fleet.versions.set('old', '0.13.0').set('new', '0.14.0').set('npm', '0.12.0');
+  fleet.versions.set('old', '0.16.0').set('new', '0.17.0').set('npm', '0.15.0');
   const entries = [await entry(fleet, 'node upgrade m1 m2 m3 --package old')];
   Object.assign(machines[2] ?? {}, { failsWith: 'new' });
   entries.push(await entry(fleet, 'node upgrade m1 m2 m3'));

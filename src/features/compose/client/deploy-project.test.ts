@@ -5,7 +5,6 @@ import {
   create,
   DataRecordSchema,
   EngineDescriptionSchema,
-  Explain,
   Mount_Type,
   nameOf,
   NodeRole,
@@ -555,9 +554,10 @@ describe('a volume with driver options', () => {
     expect([stays, err]).toEqual([false, expect.stringContaining('it is in use on alpha and beta')]);
   });
 
-  it('ties nothing under a leader that would refuse the label', async () => {
-    const planService = () => Promise.reject(new SwarmError(Code.INVALID_ARGUMENT, 'no volume without options'));
-    world.extraServices = [bindService(Explain, { planService })];
+  it('ties nothing under a stock leader', async () => {
+    const description = { hostname: 'stock', engine: {} };
+    await world.put('node', create(NodeSchema, { id: 'node9', description }));
+    world.members = [groupMember('node9', '10.0.0.9', { leader: true })];
     const { err, stays } = await deployDb(DB, declared());
     expect([stays, err]).toEqual([false, expect.stringContaining('the leader is stock')]);
   });
