@@ -117,7 +117,7 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })('deployment
       const first = await checkout('1');
       await start('stack deploy shop --yes', first, { program: earlier.replace(/swarmd$/, 'swarmctl') }).ends(0);
       const tasks = [await taskOf('db'), await taskOf('web')];
-      expect(await deploy(first).ends(0)).toMatch(/shop is deployed\n/);
+      expect(await deploy(first).ends(0)).toContain('shop is deployed, as revision 1');
 
       host.install(SWARMD);
       await host.swarmd.stop();
