@@ -10,6 +10,8 @@ const LEVEL_LABEL = `${ABILITY_LABEL_PREFIX}protocol`;
 
 /** What every swarmd announces beside its level. A constraint cannot compare levels, and stored ones name this. */
 export const SWARMD_ABILITY = 'compose';
+/** The same. They stand in stored nodes, where users may have constrained their services by them. */
+const SWARMD_NAMES = [SWARMD_ABILITY, 'labels', 'run-once', 'folders'];
 /** What tasks with hooks need. It has its own name because users see it in placement constraints. */
 export const HOOKS_ABILITY = 'hooks';
 /** What every agent announces that runs tasks on a Docker Engine. */
@@ -22,7 +24,7 @@ export const PRIVILEGED_ABILITY = 'privileged';
 /** The engine labels that announce the abilities. */
 export function abilityLabels(abilities: readonly Ability[]): Record<string, string> {
   const level = Math.max(0, ...abilities.filter((one) => typeof one === 'number'));
-  const names = abilities.map((one) => (typeof one === 'number' ? SWARMD_ABILITY : one));
+  const names = abilities.flatMap((one) => (typeof one === 'number' ? SWARMD_NAMES : one));
   const labels = Object.fromEntries(names.map((name) => [ABILITY_LABEL_PREFIX + name, 'true']));
   return level === 0 ? labels : { ...labels, [LEVEL_LABEL]: String(level) };
 }

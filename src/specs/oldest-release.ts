@@ -7,7 +7,7 @@ import { protocolLevelOf } from './abilities.js';
 export const OLDEST_RELEASE = '0.15.0';
 export const OLDEST_LEVEL = 15;
 
-/** Only releases before the oldest one and that one itself announce this label; some of them have no level. */
+/** Releases that are too old announce this label too, some of them without a level. */
 const LEVELLESS_LABEL = `${ABILITY_LABEL_PREFIX}labels`;
 
 /** Whether the description comes from a swarmd that is too old. The store keeps it until the node registers again. */
