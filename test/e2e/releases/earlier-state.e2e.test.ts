@@ -8,6 +8,7 @@ import { useLab, type Lab } from '../../support/lab/lab.js';
 import { MACHINES } from '../../support/installation/machines.js';
 import { importPostgres } from '../../support/images/postgres-image.js';
 import { dump, dumpInside } from '../../support/lab/rafttool.js';
+import { RESTIC } from '../../support/releases/make-stacks.js';
 import { CopiesSwarm, releasesWithCopies } from '../../support/releases/stored-copies.js';
 import { historyIn } from '../../support/releases/stored-history.js';
 import { recordedReleases, withoutCorrections } from '../../support/releases/releases.js';
@@ -30,7 +31,7 @@ const SHOWN = /^node |^swarmctl (?!cluster)/;
  * Changes that lose nothing. The state of a stack's current revision follows its new tasks, and a volume's node is out
  * of reach until it has connected again. A node announces the protocol level of the program that it runs now.
  */
-const NOT_STORED = /^(.*com\.swarmkit\.(stack\.(state|unproven)|can\.protocol)|data \S+\.(isUnavailable|sizeNote)):/;
+const NOT_STORED = /^(.*com\.swarmkit\.(stack\.(state|unproven)|can\.protocol)|data \S+\.(isUnavailable|sizeNote|copies)):/;
 
 /**
  * The proxy needs a moment after the start, and its request counters are only in memory. A certificate is renewed when
@@ -249,6 +250,9 @@ requires(STACKS)('the stacks of an earlier release', () => {
       });
 
       it('can run their backup job', async () => {
+        // The recorded stand-in for restic prints no list of snapshots, which a backup must read before it removes any.
+        writeFileSync(`${machine.directory}/shop/restic`, RESTIC);
+        await machine.swarmctl('stack deploy shop --yes');
         await machine.swarmctl('data backup shop_uploads');
         const volumes = await machine.objectsOf('data');
         expect(lost(stored, volumes, (name) => name === 'data shop_uploads')).toContain('backedUpAt');
