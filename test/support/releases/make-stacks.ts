@@ -12,7 +12,7 @@ import { StackHost, STACKS_ADDRESS, STACKS_IMAGE } from './stored-stacks.js';
 const DATA = '/var/lib/postgresql/data';
 
 /** Passes every check of the backup script, and stores nothing. */
-export const RESTIC = '#!/bin/sh\ncase $* in *snapshots*) echo [] ;; *) echo exclude-xattr "$@" ;; esac\n';
+export const RESTIC = '#!/bin/sh\necho "[exclude-xattr $*]"\n';
 
 /**
  * Stores the disk of a manager with seven stacks. `shop` has two revisions, a database, a job, a backup job, and a
