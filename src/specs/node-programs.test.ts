@@ -20,6 +20,7 @@ it.each([
   expect([isStock, runsSwarmd, awaitsUpgrade, isTooOld].filter((is) => is(node))).toEqual(wanted);
 });
 
-it('announces the level, and the name in stored constraints', () => {
-  expect(abilityLabels([PROTOCOL_LEVEL])).toEqual(can({ compose: 'true', protocol: `${PROTOCOL_LEVEL}` }));
+it('announces the level, and the names in stored nodes and constraints', () => {
+  const names = { compose: 'true', labels: 'true', 'run-once': 'true', folders: 'true' };
+  expect(abilityLabels([PROTOCOL_LEVEL])).toEqual(can({ ...names, protocol: `${PROTOCOL_LEVEL}` }));
 });

@@ -31,7 +31,8 @@ const SHOWN = /^node |^swarmctl (?!cluster)/;
  * Changes that lose nothing. The state of a stack's current revision follows its new tasks, and a volume's node is out
  * of reach until it has connected again. A node announces the protocol level of the program that it runs now.
  */
-const NOT_STORED = /^(.*com\.swarmkit\.(stack\.(state|unproven)|can\.protocol)|data \S+\.(isUnavailable|sizeNote|copies)):/;
+const NOT_STORED =
+  /^(.*com\.swarmkit\.(stack\.(state|unproven)|can\.protocol)|data \S+\.(isUnavailable|sizeNote|copies)):/;
 
 /**
  * The proxy needs a moment after the start, and its request counters are only in memory. A certificate is renewed when
