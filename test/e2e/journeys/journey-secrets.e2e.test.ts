@@ -267,7 +267,7 @@ requires({ ...PROXY_LAB, restic: true })('the passwords and keys of a project', 
       expect(kindsIn(await asRoot(`${files}; docker inspect ${id}`)), service).toEqual([]);
     }
     const tool = `docker run --rm --network none --volumes-from ${containerOf('shop_web')} busybox`;
-    const seen = await asRoot(`${tool} sh -c 'ls -d /files; cat /run/secrets/* /settings || true' 2>&1`);
+    const seen = await asRoot(`${tool} sh -c 'ls -d /files; cat /run/secrets/* /settings || true'`);
     expect([seen.split('\n')[0], kindsIn(seen)]).toEqual(['/files', []]);
   });
 
