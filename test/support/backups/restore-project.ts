@@ -103,6 +103,9 @@ export type Numbers = Partial<Record<StoreName, readonly number[]>>;
 
 /** A Compose project with PostgreSQL, MariaDB, Redis and uploaded files, whose volumes all have backups. */
 export class RestoreProject {
+  /** The path of the swarmctl that runs the commands. */
+  client = SWARMCTL;
+
   private constructor(
     readonly directory: string,
     readonly stores: readonly StoreName[],
@@ -153,7 +156,7 @@ export class RestoreProject {
     const { directory: cwd } = this;
     const PATH = `${cwd}:${process.env['PATH']}`;
     const env = { PATH, DOCKER_CONFIG: cwd, DOCKER_HOST: `unix://${socketPath}`, SWARM_SOCKET: controlSocket };
-    const { code, stdout, stderr } = await runCommand(SWARMCTL, words(command), { cwd, env, timeoutMs: 300_000 });
+    const { code, stdout, stderr } = await runCommand(this.client, words(command), { cwd, env, timeoutMs: 300_000 });
     assert.equal(code, wanted, `swarmctl ${command}: ${stderr}${stdout}`);
     return stderr + stdout;
   }
