@@ -1,3 +1,5 @@
+import { dirname } from 'node:path';
+
 import { describe, expect, it } from 'vitest';
 
 import type { Snapshot } from '../../../src/features/backups/model/index.js';
@@ -24,15 +26,12 @@ requires({ ...MACHINES, earlierRelease: true, newestClients: true, postgres: tru
       it('are restored with every record', { timeout: 1_200_000 }, async () => {
         const network = await lab.network();
         using storage = await startResticServer(network.address);
-        const host = await Host.start(
-          lab,
-          'm1',
-          await network.namespace(),
-          await installEarlier(lab, COMMITS['0.11.0']),
-        );
+        const first = await installEarlier(lab, COMMITS['0.11.0']);
+        const host = await Host.start(lab, 'm1', await network.namespace(), first);
         const { address } = host.namespace;
         const keys = `RESTIC_REPOSITORY=${storage.url}\nRESTIC_PASSWORD=sesame\n`;
         const project = await RestoreProject.write(lab, keys, ['pg', 'uploads']);
+        project.client = `${dirname(first)}/swarmctl`;
         const swarmctl = (command: string) => project.swarmctl(host.swarmd, command);
         await project.importImages(lab, [host.docker]);
         await host.docker.ok(words(`swarm init --advertise-addr ${address}`));
@@ -45,6 +44,7 @@ requires({ ...MACHINES, earlierRelease: true, newestClients: true, postgres: tru
           backups.push({ numbers, endedAt: new Date().toISOString() });
           await host.swarmd.stop();
           host.install(next);
+          project.client = `${dirname(next)}/swarmctl`;
           await host.swarmd.startActive();
           await nodeIs(host.docker, 'm1', 'Ready');
         }
