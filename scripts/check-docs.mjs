@@ -27,7 +27,7 @@ const FINDINGS = 'docs/reference/findings.md';
 const FORMATS = 'docs/internals/formats.md';
 /** The pages for users. The generated ones among them do not count. */
 const MANUAL = 'docs/{start,deploy,operate,reference}/*.md';
-const MANUAL_WORDS_MAX = 68_500;
+const MANUAL_WORDS_MAX = 66_000;
 /** A constant whose name ends in KIND holds the name of a kind of resource, by itself or as the field `name`. */
 const STORED_KIND = /KIND = (?:\{\s*name: )?'(com\.swarmkit\.[\w.-]+)'/g;
 const WITH_FINDINGS = /^src\/(features\/|dashboard\/(health|stand-in)|cli\/swarmctl\/nouns\/doctor)/;

@@ -104,7 +104,7 @@ it('ties the stored kinds to their table', () => {
 });
 
 it('limits the words of all pages together', () => {
-  const half = 'word '.repeat(34_250);
+  const half = 'word '.repeat(33_000);
   expect(sizeProblems([half, half])).toEqual([]);
-  expect(sizeProblems([half, half, 'more'])).toEqual([expect.stringContaining('has 68501 words, and may have 68500')]);
+  expect(sizeProblems([half, half, 'more'])).toEqual([expect.stringContaining('has 66001 words, and may have 66000')]);
 });

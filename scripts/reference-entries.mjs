@@ -250,7 +250,7 @@ export const LABELS = {
     'you, or `swarmctl node drain --wait`',
     'on a paused node: [move its tasks, then drain it](placement.md#drain-a-node-without-downtime)',
   ],
-  ssh: ['node', '`swarmctl node add`', "the machine's ssh address, for the [test of the ports](node-add.md#ports)"],
+  ssh: ['node', '`swarmctl node add`', "the machine's ssh address, for the [test of the ports](node-add.md#checks)"],
   hold: ['cluster', '`swarmctl cluster hold`', 'all [automation](automation.md) is paused. The value says since when'],
   plan: ['service', REQUEST, '`true`: [show what the request would do](swarmctl.md#plan-a-change), and change nothing'],
   'cron.run': ['service', REQUEST, '`now`: start a run of this cron job'],
