@@ -176,8 +176,8 @@ function hasHadVolumes(namedService: NamedService, deployTarget: DeployTarget): 
  * task.
  */
 function getsNamedVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
-  const hasOlderLeader = isLeaderStock(deployTarget.nodes);
-  return deployedAs(namedService, deployTarget) === undefined && mayKeep(namedService) && !hasOlderLeader;
+  const isNew = deployedAs(namedService, deployTarget) === undefined;
+  return isNew && mayKeep(namedService) && !isLeaderStock(deployTarget.nodes);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isAbsolute, resolve } from 'node:path';
 import { engineArchitecture, USER_PATH, type ToldUser } from '../../../api/index.js';
+import { Code, SwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
 import type { ImageSource } from '../../images/client/image-source.js';
 import { unlessUnknown } from '../../leader-abilities.js';
@@ -10,6 +11,8 @@ import { checkEngine, checkTools } from './environment-checks.js';
 
 /** Maps the architectures that engines report to BuildKit's names for them. */
 const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
+
+const NO_ENGINE = 'no Docker Engine answers on this machine, so it has no images';
 
 /**
  * Checks the docker command, and connects to the engine that builds. The command either runs on a manager, or reaches a
@@ -88,7 +91,11 @@ async function throughContext(
   const builder = platform ? opened.use(docker.reach({ ...variables, DOCKER_DEFAULT_PLATFORM: platform })) : own;
   const engineFor = (path: string): ImageSource => (path.startsWith('/images/') ? own : manager).engine;
   const engine: ImageSource = {
-    json: (request, inner) => engineFor(request.path).json(request, inner),
+    json: async (request, inner) => {
+      const asked = engineFor(request.path);
+      if (asked === own.engine && localArchitecture === undefined) throw new SwarmError(Code.NOT_FOUND, NO_ENGINE);
+      return asked.json(request, inner);
+    },
     stream: (request, inner) => engineFor(request.path).stream(request, inner),
     [Symbol.dispose]: () => undefined,
   };
