@@ -220,6 +220,19 @@ requires({ ...PROXY_LAB, restic: true })('the passwords and keys of a project', 
     await own(plan, { project });
   });
 
+  it("keep a preview from being deployed if git does not track a secret's file, until it gets its own", async () => {
+    const project = 'secret-file';
+    writeCheckout(`${projects}/${project}`, {
+      'compose.yaml': `services: { web: { image: ${SITE_IMAGE}, secrets: [key] } }\nsecrets: { key: { file: key.txt } }`,
+      'preview.yaml': 'secrets: { key: !override { environment: TEST_KEY } }',
+    });
+    writeFileSync(`${projects}/${project}/key.txt`, WORD.secret);
+    const plan = 'swarmctl stack deploy shop-pr-2 --preview 1h --plan';
+    const refused = await run(plan, { project });
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('git does not track its file key.txt')]);
+    await own(`${plan} --file compose.yaml --file preview.yaml`, { project, env: { TEST_KEY: 'test' } });
+  });
+
   it("are in no image, except for the .env that production's Dockerfile copies", async () => {
     const images = "docker images --format '{{.Repository}}:{{.Tag}}' | grep";
     const ofShop = await asRoot(`docker save $(${images} shop | grep -v shop-pr-1) ${WORDS_ONLY}`);

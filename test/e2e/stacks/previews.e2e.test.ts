@@ -39,7 +39,7 @@ services:
     secrets: [key]
     deploy: { labels: { com.swarmkit.host: ${DOMAIN} } }
 volumes: { files: { name: files } }
-secrets: { key: { file: www/index.html } }
+secrets: { key: { environment: PATH } }
 `;
 
 requires({ ...DNS_LAB, postgres: true, browser: true })('examples/shop with the workflow of examples/ci', () => {

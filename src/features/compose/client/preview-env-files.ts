@@ -17,8 +17,8 @@ interface Include {
 }
 
 /**
- * Refuses a preview that would get an untracked env file, or that needs values from the .env which Compose was not
- * given. Returns the absolute paths of the untracked files, which its builds must not get either.
+ * Refuses a preview that would get an untracked env file or secret, or that needs values from the .env which Compose was
+ * not given. Returns the absolute paths of the untracked env files, which its builds must not get either.
  */
 export async function checkPreviewEnvFiles(deps: Deps, project: Project, remarks: Remarks): Promise<readonly string[]> {
   const { compose, docker, machine } = deps;
@@ -57,6 +57,16 @@ export async function checkPreviewEnvFiles(deps: Deps, project: Project, remarks
   const withheld = [...new Set(all)].filter(isWithheld);
   for (const path of withheld.filter((one) => isMounted(project, one)))
     refuse(path, 'a service mounts it', 'replace that mount with !override in a second Compose file');
+
+  for (const [key, { file = '', found }] of Object.entries(project.secrets ?? {})) {
+    // A secret from a variable has only a temporary file, and nothing was found for it.
+    if (found === undefined || withheld.includes(file) || !isWithheld(file)) continue;
+    remarks.refuse(
+      `secrets.${key}`,
+      `git does not track its file ${fileName(directory, file)}, so that may hold production's key: ` +
+        `in a second Compose file, give the preview its own with ${key}: !override { environment: VARIABLE }`,
+    );
+  }
   return withheld;
 }
 
