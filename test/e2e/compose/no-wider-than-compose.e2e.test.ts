@@ -79,7 +79,7 @@ requires({ ...MACHINES, newestClients: true })("a project's defaults", () => {
     await deploy(project, 'shop --yes');
     await eventually(async () => expect(await pages()).toEqual(['3 3', '3 3']), HEAVY);
     await rewrite(project, database(3));
-    expect(await deploy(project, 'shop --plan')).toContain('this database is OPEN on every node');
+    await expect(deploy(project, 'shop --yes')).rejects.toThrow(/is\s+open\s+on\s+every\s+node/);
     await deploy(project, 'shop --yes --new-defaults');
     await answersOnlyOn(other, '3 4');
   });

@@ -204,8 +204,9 @@ describe('the file of a secret', () => {
     ['from CI after a laptop', 0o600, { ...REMOTE, earlier: GIVEN }, '400 501:501 given'],
     ['from a manager after a laptop', 0o600, { earlier: GIVEN }, '400 501:501 given'],
     ['from CI after a manager', 0o600, { ...REMOTE, earlier: deployedAs(0o400, '999') }, '400 999:999'],
-    ['that is deployed for all', 0o600, { earlier: deployedAs(0o444) }, '444 : noted'],
-    ['that is deployed as a script for all', 0o700, { earlier: deployedAs(0o555) }, '555 : noted'],
+    ['that is deployed for all', 0o600, { earlier: deployedAs(0o444) }, '444 : refused'],
+    ['that is deployed as a script for all', 0o700, { earlier: deployedAs(0o555) }, '555 : refused'],
+    ['that stays readable on purpose', 0o600, { earlier: deployedAs(0o444), use: { mode: '0444' } }, '444 :'],
     ['with the new defaults', 0o600, { earlier: deployedAs(0o444), wantsNewDefaults: true }, '400 1001:20'],
   ])('%s has its mode and owner', (_what, fileMode, { earlier, use, keys, ...target }, wanted) => {
     const secrets = { key: { name: 'k', found: { mode: fileMode, uid: 1001, gid: 20 } } };
@@ -213,7 +214,11 @@ describe('the file of a secret', () => {
     const remarks = new Remarks();
     const { db } = translate(project, { ...siteWith(earlier), ...target }, remarks).services;
     const { mode = 0o444, uid = '', gid = '' } = db?.secrets?.[0] ?? {};
-    const marks = [db?.labels[LABEL] === '["key"]' && 'given', remarks.notes.length > 0 && 'noted'];
+    const marks = [
+      db?.labels[LABEL] === '["key"]' && 'given',
+      remarks.notes.length > 0 && 'noted',
+      remarks.obstacles.length > 0 && 'refused',
+    ];
     expect([mode.toString(8), `${uid}:${gid}`, ...marks].filter(Boolean).join(' ')).toBe(wanted);
   });
 

@@ -12,8 +12,8 @@ import type { Remarks } from './remarks.js';
  * Publishes the ports of databases only on the node of their task. Compose opens such a port on one machine, whose
  * firewall its user knows, and the routing mesh would open it on all of them.
  *
- * A database that asks for a load balancer, by several replicas or `endpoint_mode: vip`, uses the mesh. So does a port
- * that is in the mesh already, until `--new-defaults`, because its clients may connect to any node.
+ * A database that asks for a load balancer, by several replicas or `endpoint_mode: vip`, uses the mesh. If a port is in
+ * the mesh already, its clients may connect to any node, so the user must choose.
  */
 export function withDatabasePorts(project: Project, deployTarget: DeployTarget, remarks: Remarks): Project {
   const services = mapValues(project.services, (service, name) => {
@@ -28,12 +28,15 @@ function portsOf(namedService: NamedService, deployTarget: DeployTarget, remarks
   if (!hasOneTask(namedService) || service.deploy?.endpoint_mode === 'vip') return undefined;
   return service.ports?.map((port) => {
     if (hasAddress(port) || port.mode === 'host' || !isDatabasePort(service, port)) return port;
-    if (deployTarget.wantsNewDefaults === true || !isInMesh(port, namedService, deployTarget))
-      return { ...port, mode: 'host', isOfDatabase: true };
-    remarks.note('kept-difference', `services.${name}.ports`, 'this database is OPEN on every node', {
-      remedy: 'to publish it only on its own, deploy once with --new-defaults',
-    });
-    return port;
+    const mayLoseClients = deployTarget.nodes.length > 1 && isInMesh(port, namedService, deployTarget);
+    if (mayLoseClients && deployTarget.wantsNewDefaults !== true) {
+      remarks.refuse(
+        `services.${name}.ports`,
+        `port ${port.published ?? port.target} of this database is open on every node: point its clients at its own ` +
+          'node, and deploy once with --new-defaults. To keep it open, write deploy.endpoint_mode: vip',
+      );
+    }
+    return { ...port, mode: 'host', isOfDatabase: true };
   });
 }
 

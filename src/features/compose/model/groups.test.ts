@@ -184,12 +184,19 @@ describe("a database's port", () => {
     expect([modesIn(file), file.services['db']?.deploy.placement?.constraints]).toEqual([mode, []]);
   });
 
-  it('stays as it is deployed, until the user asks', () => {
+  it('is refused while it is open on every node, until the user chooses', () => {
     const open = translated({ db }, {}, having(PortConfig_PublishMode.INGRESS));
-    expect([modesIn(open.file), open.remarks.notes.join()]).toEqual(['ingress', expect.stringContaining('is OPEN')]);
+    expect(open.remarks.obstacles).toEqual([expect.stringContaining('15432 of this database is open on every node')]);
+    const kept = translated(
+      { db: { ...db, deploy: { endpoint_mode: 'vip' } } },
+      {},
+      having(PortConfig_PublishMode.INGRESS),
+    );
+    expect([modesIn(kept.file), kept.remarks.obstacles]).toEqual(['ingress', []]);
     const closed = translated({ db }, {}, having(PortConfig_PublishMode.HOST));
     expect([modesIn(closed.file), closed.remarks.notes]).toEqual(['host', []]);
-    expect(modesIn(translated({ db }, {}, having(PortConfig_PublishMode.INGRESS), true).file)).toBe('host');
+    const asked = translated({ db }, {}, having(PortConfig_PublishMode.INGRESS), true);
+    expect([modesIn(asked.file), asked.remarks.obstacles]).toEqual(['host', []]);
   });
 
   it('opens for no more families of addresses than under Compose', () => {

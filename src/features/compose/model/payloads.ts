@@ -44,8 +44,8 @@ export function payloadMountsOf(namedService: NamedService, deployTarget: Deploy
 }
 
 /**
- * Compose mounts the file itself, so a private file stays private, and an executable one executable. A file that is
- * deployed as readable for all keeps that mode: the service may need it, and another mode would replace the tasks.
+ * Compose mounts the file itself, so a private file stays private, and an executable one executable. If a private
+ * file is deployed as readable for all, the service may need that, so the user must choose.
  */
 function mountOf(
   namedService: NamedService,
@@ -66,9 +66,14 @@ function mountOf(
   const wanted = isPrivate(file.mode) ? file.mode & PRIVATE_BITS : shared;
   const isKept = earlier?.mode === READABLE || (earlier?.mode === EXECUTABLE && shared === EXECUTABLE);
   if (isKept && earlier.mode !== wanted && deployTarget.wantsNewDefaults !== true) {
-    const text = `unlike its file, it is ${isPrivate(wanted) ? 'readable for all in the container' : 'not executable'}`;
-    const remedy = 'to end that, set its mode, or deploy once with --new-defaults';
-    remarks.note('kept-difference', `services.${name}.${kind}.${at}`, text, { remedy });
+    const key = `services.${name}.${kind}.${at}`;
+    const remedy = 'to end that, deploy once with --new-defaults';
+    if (isPrivate(wanted)) {
+      const toKeep = `To keep it, write mode: 0${earlier.mode.toString(8)}`;
+      remarks.refuse(key, `its file is private, but all users in the container can read it: ${remedy}. ${toKeep}`);
+    } else {
+      remarks.note('kept-difference', key, 'unlike its file, it is not executable', { remedy });
+    }
     return { use: { ...use, mode: earlier.mode } };
   }
   if (!isPrivate(wanted)) return { use: wanted === READABLE ? use : { ...use, mode: wanted } };
