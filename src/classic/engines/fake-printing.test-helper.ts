@@ -106,9 +106,9 @@ function mounts({ id, config, hostConfig }: FakeContainer): readonly object[] {
     ...requested.map(({ Source, Target }) => [Source, Target]),
     ...Object.keys(config['Volumes'] ?? {}).map((target) => [id, target]),
   ];
-  return pairs.map(([source = '', Destination]) =>
+  return pairs.map(([source = '', Destination, mode]) =>
     source.startsWith('/')
-      ? { Type: 'bind', Source: source, Destination }
+      ? { Type: 'bind', Source: source, Destination, RW: mode !== 'ro' }
       : { Type: 'volume', Name: source, Destination },
   );
 }

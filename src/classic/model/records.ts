@@ -83,7 +83,9 @@ export interface ContainerRecord {
 }
 
 /** An entry of a container's `Mounts`. Only volumes have a name, and the oldest engines give no type. */
-export type MountRecord = Readonly<Partial<Record<'Type' | 'Name' | 'Driver' | 'Destination', string>>>;
+export type MountRecord = Readonly<
+  Partial<Record<'Type' | 'Name' | 'Driver' | 'Source' | 'Destination', string> & { RW: boolean }>
+>;
 
 /** The container's mounts, as its engine lists them. */
 export function mountsOf({ summary }: ContainerRecord): readonly MountRecord[] {

@@ -9,6 +9,9 @@ import type { At } from '../types.js';
 
 type Options = Readonly<Record<string, string>>;
 
+/** Sockets, devices, the kernel's files and the time zone: each host has its own, and they hold no data. */
+const SYSTEM_PATH = /^\/(run|var\/run|dev|proc|sys|etc\/localtime|etc\/timezone)(\/|$)/;
+
 interface RequestedMount {
   readonly Source?: string;
   readonly Target: string;
@@ -24,6 +27,10 @@ interface Storage {
 /** Why the container must stay with its engine; undefined if its volumes allow a move. */
 export function tieToEngine(container: At<ContainerRecord>): string | undefined {
   if (container.it.summary['Mounts'] === undefined) return 'its engine has not reported its volumes';
+  const written = mountsOf(container.it).find(isWrittenOnHost);
+  if (written !== undefined) {
+    return `the files that it writes to ${written.Source} would stay behind: to let it move, mount that with :ro, or give it a named volume on shared storage`;
+  }
   const tied = volumesOf(container).find(({ mount, storage }) => {
     const isShared = volumeStorage(storage.driver, storage.options) === 'shared';
     return !isShared || !isNamed(container.it, mount);
@@ -38,6 +45,10 @@ export function volumeLackedBy(target: EngineView, container: At<ContainerRecord
     const there = storageIn(target, name) ?? requestedStorage(container.it, mount);
     return !isDeepStrictEqual(there, storage);
   })?.name;
+}
+
+function isWrittenOnHost({ Type, Name = '', Source = '', RW }: MountRecord): boolean {
+  return Name === '' && (Type ?? 'bind') === 'bind' && RW !== false && !SYSTEM_PATH.test(Source);
 }
 
 /** The container's volumes, except those in memory, whose files no restart keeps. */

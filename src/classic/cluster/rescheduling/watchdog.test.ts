@@ -227,6 +227,7 @@ describe.each(['drained', 'dead'])('a container of a %s engine', (fate) => {
   it.each<[string, Partial<CreateBody>, object, object | undefined, string]>([
     ['local', { HostConfig: { Binds: ['data:/db'] } }, {}, {}, 'its volume at /db would stay behind'],
     ['anonymous', { Volumes: { '/db': {} } }, {}, undefined, 'its volume at /db would stay behind'],
+    ['a folder of the host', { HostConfig: { Binds: ['/srv/db:/db'] } }, {}, {}, 'writes to /srv/db would stay behind'],
     ['shared but not set up there', { HostConfig: { Binds: ['data:/db'] } }, NFS, undefined, 'the same volume data'],
     ['shared but local there', { HostConfig: { Binds: ['data:/db'] } }, NFS, {}, 'the same volume data'],
   ])('stays if its volume is %s', async (_, body, here, there, reason) => {
@@ -240,7 +241,9 @@ describe.each(['drained', 'dead'])('a container of a %s engine', (fate) => {
     ['a share that its mount describes', { Mounts: [described] }, NFS, undefined],
     ["a plugin's volume", { Binds: ['data:/db'], VolumeDriver: 'ebs' }, { Driver: 'ebs' }, undefined],
     ['a volume in memory', { Binds: ['data:/db'] }, { Options: { type: 'tmpfs' } }, undefined],
-    ['a path of the host', { Binds: ['/etc/localtime:/etc/localtime'] }, {}, undefined],
+    ['a folder that it only reads', { Binds: ['/srv/conf:/conf:ro'] }, {}, undefined],
+    ["the engine's socket", { Binds: ['/var/run/docker.sock:/var/run/docker.sock'] }, {}, undefined],
+    ['the time zone', { Binds: ['/etc/localtime:/etc/localtime'] }, {}, undefined],
   ])('moves with %s', async (_, HostConfig, here, there) => {
     const prepare = (home: FakeEngine, other: FakeEngine) => void [put(home, here), there && put(other, there)];
     expect((await afterLoss({ HostConfig }, prepare)).copy).toBeDefined();
