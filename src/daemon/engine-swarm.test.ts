@@ -12,15 +12,17 @@ import { checkEngineSwarm } from './engine-swarm.js';
 let directory: string;
 let server: HttpServer;
 let state: string;
+let status: number;
 let warnings: string[];
 let containers: readonly object[];
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'engine-swarm-'));
+  status = 200;
   warnings = [];
   containers = [];
   const info = async ({ path }: { readonly path: string }) => ({
-    status: 200,
+    status,
     body: JSON.stringify(path.includes('/containers/json') ? containers : { Swarm: { LocalNodeState: state } }),
   });
   server = await HttpServer.listen({ kind: 'unix', path: join(directory, 'engine.sock') }, { handle: info });
@@ -66,6 +68,14 @@ describe('an engine that is in a swarm itself', () => {
     await check(new SimDisk(), 'nobody.sock');
     expect(warnings).toEqual([]);
   });
+});
+
+it("takes an engine's failure for no answer, but lets a node that has state start", async () => {
+  [state, status] = ['active', 500];
+  await expect(check(new SimDisk())).rejects.toMatchObject({ details: { status } });
+  const disk = new SimDisk();
+  await makeDurableDirectory(disk, '/state/certificates', 0o700);
+  await expect(check(disk)).resolves.toBeUndefined();
 });
 
 it('refuses an engine with containers in macvlan copies of overlay networks, and names only those', async () => {

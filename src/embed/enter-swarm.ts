@@ -58,12 +58,12 @@ async function withGivenAddresses(saved: SavedStart, options: NodeOptions): Prom
 
 async function checkNewNode({ options, settings, world }: Start, signal: AbortSignal): Promise<void> {
   const { stateDir, executor, engineAddr } = settings;
-  const { disk, clock } = world.deps;
+  const { disk } = world.deps;
   if (options.forceNewCluster === true) throw refusal(`forceNewCluster: ${stateDir} holds no node to continue with`);
   if (await disk.exists(`${stateDir}/certificates`)) {
     throw refusal(`stateDir: ${stateDir} holds the node of a swarmd without --engine-api: choose another directory`);
   }
-  if (executor === 'docker' && (await isEngineInSwarm(new DockerClient(engineAddr, world.engineTls), clock, signal))) {
+  if (executor === 'docker' && (await isEngineInSwarm(new DockerClient(engineAddr, world.engineTls), signal))) {
     throw refusal(`engineAddr: the Docker Engine at ${engineAddr} is in a swarm itself: take it out, or name another`);
   }
 }
