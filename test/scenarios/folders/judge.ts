@@ -19,7 +19,7 @@ export class Judge {
   /** Paths that were live while git did not track them, and while it did. */
   readonly #data = new Set<string>();
   readonly #settings = new Set<string>();
-  /** Configs that were sent both tracked and untracked. After a rollback, the later of these may still count. */
+  /** Read-only files that were sent both tracked and untracked. After a rollback, the later of these may still count. */
   readonly #undecided = new Set<string>();
   #committed: Files = new Map();
 
@@ -32,7 +32,7 @@ export class Judge {
   /** After a restart or a move. A node's read-only copy may have ignored files of revisions that were rolled back. */
   stayed(live: Files): void {
     for (const path of new Set([...live.keys(), ...this.live.keys()])) {
-      if (path.startsWith('site/') && this.#data.has(path) && !this.#committed.has(path)) continue;
+      if (/^(site|certs)\//.test(path) && this.#data.has(path) && !this.#committed.has(path)) continue;
       assert.equal(live.get(path), this.live.get(path), `${path} has changed without a deployment`);
     }
     this.live = live;

@@ -12,8 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { create, Mount_Type, ServiceSchema } from '../../../api/index.js';
+import { create, Mount_Type, NodeRole, NodeSchema, ServiceSchema } from '../../../api/index.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
+import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { Checkout } from '../model/checkout.js';
 import type { DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
@@ -41,6 +42,7 @@ for (const [path, text] of Object.entries(FILES)) {
 }
 symlinkSync('a', `${root}/shop/linked/b`);
 
+/** A swarm with a stock worker, where folders become configs too. */
 const TARGET: DeployTarget = {
   directory: `${root}/shop`,
   nodeId: 'n1',
@@ -48,7 +50,7 @@ const TARGET: DeployTarget = {
   architecture: 'x86_64',
   hostnames: new Map(Object.entries({ n1: 'm1', n2: 'm2' })),
   services: [],
-  nodes: [],
+  nodes: [create(NodeSchema, { description: { engine: {} } })],
   records: [],
 };
 
@@ -103,6 +105,18 @@ it.each([
   ...['missing', 'linked', 'large', 'many', 'init/.gitkeep'].map((path) => bind(`shop/${path}`)),
 ])('makes no config of $source, which needs a volume', (mount) => {
   expect(sent({ volumes: [mount] }).configs).toEqual({});
+});
+
+it('makes no new configs of a folder in a swarm without stock nodes', () => {
+  const description = { engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
+  const nodes = [create(NodeSchema, { role: NodeRole.MANAGER, description })];
+  const namesOf = (path: string, more = {}) =>
+    Object.values(sent({ volumes: [bind(path)] }, { nodes, ...more }).configs ?? {}).map(({ name }) => name);
+  expect([namesOf('shop/init').length, namesOf('shop/nginx.conf').length]).toEqual([0, 1]);
+  const beside = { nodes: [...nodes, ...TARGET.nodes] };
+  expect(namesOf('shop/init', beside)).toHaveLength(2);
+  const configs = [{ configName: 'shop_file.init', target: { case: 'file', value: { name: '/t/1.sql' } } }];
+  expect(namesOf('shop/init', deployed({ configs }))).toHaveLength(2);
 });
 
 it("refuses a volume whose device is in the project, and leaves the node's paths alone", () => {

@@ -1,6 +1,7 @@
 import { posix, relative } from 'node:path';
 import { isWithin } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { isStock } from '../../../specs/node-programs.js';
 import { KEY_PREFIX, keyOfFile, PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
 import { TRACKED_LABEL } from '../../folders/model/labels.js';
 import type { Checkout } from './checkout.js';
@@ -33,7 +34,7 @@ import type { Remarks } from './remarks.js';
 const FILE_BYTES_MAX = 500 * 2 ** 10;
 
 /**
- * A folder with more files than this becomes a volume instead of configs. Each config is a mount of every task, and
+ * A folder with more files than this becomes a volume even beside a stock node. Each config is a mount of every task, and
  * stays in the memory of all managers.
  */
 const FOLDER_FILES_MAX = 32;
@@ -111,15 +112,17 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
 }
 
 /**
- * Whether a bind mount is read-only, and small enough to become configs. A config cannot be empty, so empty files would
- * be lost. A folder with an empty file therefore fits only if it is deployed as configs already, or if a stock manager
- * prevents a volume.
+ * Whether a bind mount is read-only, and small enough to become configs. A folder becomes a volume instead, unless it is
+ * deployed as configs already, or the swarm has a stock node, which cannot fill one. A config cannot be empty, so with an
+ * empty file it does so even then, unless a stock manager prevents a volume.
  */
 export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checkout: Checkout): boolean {
   const { read_only, source = '' } = bind.mount;
   const files = read_only === true ? (checkout.filesAt(source, FOLDER_FILES_MAX) ?? []) : [];
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const mayLeaveOut = isDeployedAsConfigs(bind, deployTarget) || !managersRunSwarmd(deployTarget);
+  const isFile = files[0]?.path === '';
+  if (!isFile && !mayLeaveOut && !deployTarget.nodes.some(isStock)) return false;
   const fits = ({ isPlain, size, path }: FoundFile): boolean =>
     isPlain && size <= FILE_BYTES_MAX && (size > 0 || mayLeaveOut || PLACEHOLDER.test(path));
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);
