@@ -78,8 +78,8 @@ export class TestWorld {
   readonly planning: Planning;
   /** Additional services of the manager. */
   extraServices: readonly BoundService[] = [];
-  /** Whether the leader is one that knows no deployments. */
-  isOlder = false;
+  /** Whether the leader runs stock Docker, which knows no deployments. */
+  isLeaderStock = false;
   readonly #random = new SeededRandom(4);
   readonly #deployments: BoundService;
   readonly #services: readonly BoundService[];
@@ -171,7 +171,7 @@ export class TestWorld {
     return (
       this.channel ??
       new LocalChannel(
-        [...this.#services, ...(this.isOlder ? [] : [this.#deployments]), ...this.extraServices],
+        [...this.#services, ...(this.isLeaderStock ? [] : [this.#deployments]), ...this.extraServices],
         () => undefined,
       )
     );

@@ -94,7 +94,7 @@ async function plan(docker: (engine: Engine) => Promise<void>, flags = '', detai
 it.each([false, true])(
   'shows what is new, and where tasks of all services go together (stock leader: %s)',
   async (isStock) => {
-    world.isOlder = isStock;
+    world.isLeaderStock = isStock;
     const { code, out, given } = await plan(async (engine) => {
       await ask(engine, 'POST', '/networks/create', { Name: 'shop_default', Driver: 'overlay', Labels: STACK });
       const { ID } = await ask(engine, 'POST', '/secrets/create', secretJson('shop_db', 'one'));
@@ -122,7 +122,7 @@ the nodes are a forecast: if several fit equally well, a task may start on any o
 it.each([false, true])(
   'tells new data of a secret from the same, and names what stays or is refused (stock leader: %s)',
   async (isStock) => {
-    world.isOlder = isStock;
+    world.isLeaderStock = isStock;
     const versions = { 'com.swarmkit.versions': '3' };
     for (const [name, labels] of Object.entries({ shop_db: { ...STACK, ...versions }, shop_key: STACK })) {
       const data = new TextEncoder().encode('one');
@@ -314,7 +314,7 @@ describe.each([false, true])('a password in a stack file (stock leader: %s)', (i
   };
 
   beforeEach(async () => {
-    world.isOlder = isStock;
+    world.isLeaderStock = isStock;
     await world.putCluster();
     await world.put('node', workerNode('node2', 'beta\u001b[31m\u009b'));
     const label = '--label com.docker.stack.namespace=shop';
@@ -334,7 +334,7 @@ describe.each([false, true])('a password in a stack file (stock leader: %s)', (i
 
   it('is not quoted by the refusal of a value that looks like a template', async () => {
     // Only the planner that stands in for a stock leader checks templates in this world.
-    world.isOlder = true;
+    world.isLeaderStock = true;
     const { code, out, err } = await plan(deploy('new{{word456}}'));
     expect([code, err]).toEqual([1, expect.stringContaining('"PW=(hidden)": it is not a valid template')]);
     expect(out + err).not.toContain('word456');
@@ -346,7 +346,7 @@ describe.each([false, true])('a password in a stack file (stock leader: %s)', (i
 });
 
 it.each([false, true])('warns of a change that docker ignores in a network (stock leader: %s)', async (isStock) => {
-  world.isOlder = isStock;
+  world.isLeaderStock = isStock;
   for (const name of ['shop_back', 'shop_front', 'shop_outer']) {
     await world.put('network', create(NetworkSchema, { id: name, spec: { annotations: { name, labels: STACK } } }));
   }

@@ -289,12 +289,13 @@ export function usesLegacyBuilder({ machine }: Pick<ProjectDeps, 'machine'>): bo
   return /^(0|f|false)$/i.test(machine.environment['DOCKER_BUILDKIT'] ?? '');
 }
 
-/** Reads a Dockerfile or an ignore list. Undefined only if there is no such file. */
+/** Reads a file that builds need: a Dockerfile, an ignore list or the logins. Undefined only if there is no such file. */
 export async function readBuildFile(
   { docker, machine }: Pick<ProjectDeps, 'docker' | 'machine'>,
   path: string,
+  bytesMax = TEXT_BYTES_MAX,
 ): Promise<Uint8Array | undefined> {
-  return docker.exists(path) ? machine.readFile(path, TEXT_BYTES_MAX) : undefined;
+  return docker.exists(path) ? machine.readFile(path, bytesMax) : undefined;
 }
 
 /** Combines digests into one. Undefined if any of them is unknown. */

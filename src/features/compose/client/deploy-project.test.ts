@@ -188,8 +188,8 @@ it('sends nothing if the user says no', async () => {
   expect(changes()).toEqual(['build', 'tag']);
 });
 
-it.each([false, true])('refuses a changed network, and keeps an unchanged one (stock leader: %s)', async (isOlder) => {
-  world.isOlder = isOlder;
+it.each([false, true])('refuses a changed network, and keeps an unchanged one (stock leader: %s)', async (isStock) => {
+  world.isLeaderStock = isStock;
   const deploy = (internal: boolean) => {
     const services = { web: { image: 'x', networks: { back: null } } };
     const networks = { back: { name: 'shop_back', internal } };
@@ -227,7 +227,7 @@ describe('a stack that changes after the plan', () => {
     ['y', false, ['shop_web']],
     ['n', false, ['shop_theirs']],
     ['n', true, ['shop_theirs']],
-  ])('is planned again, and the second answer counts: %s (stock leader: %s)', async (second, isOlder, left) => {
+  ])('is planned again, and the second answer counts: %s (stock leader: %s)', async (second, isStock, left) => {
     answers['config'] = config({ web: { image: 'web' } });
     const typed = ['y', second];
     const readLine = async () => {
@@ -235,7 +235,7 @@ describe('a stack that changes after the plan', () => {
       return typed.shift() ?? '';
     };
     Object.assign(world.terminal, { isInputTyped: true, readLine });
-    world.isOlder = isOlder;
+    world.isLeaderStock = isStock;
     const { code, out, err } = await world.run('stack deploy shop --prune --detach');
     expect(out).toContain('  theirs  remove\n');
     expect(err).toContain('shop has changed since the plan was made; this is the new plan');

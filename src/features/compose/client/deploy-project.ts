@@ -44,6 +44,7 @@ import { namedServicesOf } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
 import { stackText, withImages } from '../model/stack-file.js';
 import { swarmName } from '../model/swarm-names.js';
+import { readBuildFile } from './build-inputs.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
 import { ImageFinder } from './image-finder.js';
@@ -303,8 +304,8 @@ async function showOnly(deps: ProjectDeps, prepared: TranslatedProject, review: 
 async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: ImageFinder): Promise<ProjectPlan> {
   const { project, deployTarget, claims, flags, file } = translated;
   const stack = project.name;
-  const { connection, machine, docker } = deps;
-  const read = (path: string, bytesMax: number) => (docker.exists(path) ? machine.readFile(path, bytesMax) : undefined);
+  const { connection, machine } = deps;
+  const read = (path: string, bytesMax: number) => readBuildFile(deps, path, bytesMax);
   const loginDeps = { ...machine, clock: connection.clock, signal: connection.signal, read };
   const loginFor = flags.withRegistryAuth === true ? await machineLogins(loginDeps) : undefined;
   const { items, messages } = await projectItems(deps, { stack, file, deployTarget, find, loginFor });

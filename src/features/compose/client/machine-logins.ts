@@ -29,7 +29,7 @@ interface DockerSettings {
 interface LoginDeps extends Pick<Connection, 'clock' | 'signal'> {
   readonly environment: Environment;
   /** Reads a file of this machine. Returns undefined if there is no such file. */
-  readonly read: (path: string, bytesMax: number) => Promise<Uint8Array> | undefined;
+  readonly read: (path: string, bytesMax: number) => Promise<Uint8Array | undefined> | undefined;
   readonly credentialHelpers?: CredentialHelpers;
 }
 
