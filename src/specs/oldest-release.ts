@@ -1,4 +1,5 @@
 // The one refusal of our own programs that are too old. Stock Docker has no release of ours, so it is never refused.
+// A client tells no release, and the requests of a supported one do not differ from those of its predecessor.
 import { ABILITY_LABEL_PREFIX, type Node } from '../api/index.js';
 import { refusal, type SwarmError } from '../base/index.js';
 import { protocolLevelOf } from './abilities.js';

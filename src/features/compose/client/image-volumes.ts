@@ -55,7 +55,8 @@ interface ImageVolumes {
  * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such an anonymous volume on to the
  * next container, but in a swarm each new task would get an empty volume. An existing service, or a service whose image
  * this machine lacks, gets no names. Its node reports the anonymous volumes instead, and the leader mounts them in
- * later tasks. A name is needed for a backup job, and on a stock node.
+ * later tasks. That cannot replace the names: a stock node reports nothing, and the backup of a labelled volume must
+ * include an image's volume below it from the first deployment on, or it would lack the database.
  *
  * A volume whose path a new image does not declare is no longer mounted. If this machine cannot know that image, the
  * mount stays in the spec, and the node leaves it out.
