@@ -204,7 +204,7 @@ export const LABELS = {
     'the [options that new overlay networks get](encryption.md), such as `encrypted`',
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
-  data: ['service', USER, '`stay`: its tasks [stay with their local volumes](volumes.md)'],
+  data: ['service', USER, '`stay`: all its tasks [share one copy of each local volume](volumes.md)'],
   backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],
   'backup.test': [
     'volume',
@@ -238,7 +238,7 @@ export const LABELS = {
   'data.keep': [
     'service',
     USER,
-    "whether the single replica of a stack's service keeps [the volumes of its image](compose.md#volumes-of-images), and whether a [spread service](volumes.md#spread-services) stays with its own volumes. The default is `true` in a Compose project, and `false` elsewhere. The leader also marks the mounts of those volumes with it",
+    "`false`: its [local volumes](volumes.md) are caches. `true`, the default in a Compose project: the single replica of a stack's service also keeps [the volumes of its image](compose.md#volumes-of-images), whose mounts the leader marks with it",
   ],
   'data.shared': [
     'service',

@@ -14,6 +14,7 @@ export const SIMULATORS = {
   migrations: { seeds: 100, about: 'a user whose migrations fail' },
   deployments: { seeds: 100, about: 'two users who deploy, interrupt and roll back at once' },
   data: { seeds: 100, about: 'a careless user with a database, and moves of volumes that fail' },
+  'stack-files': { seeds: 50, about: 'a database that is run with the docker command alone, and without labels' },
   takeovers: { seeds: 100, about: 'a careless user who takes a Compose project over, and goes back' },
   copies: { seeds: 100, about: 'pairs of actions that leave copies of volumes, in applications of all shapes' },
   members: { seeds: 100, about: 'replicated groups that are updated, drained and moved while members fail' },

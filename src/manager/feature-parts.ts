@@ -112,7 +112,6 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     ...deps,
     automation,
     networkProblemsOf,
-    risksOnNodes: (change, signal) => data.slotVolumes.warnings(change, signal),
   });
   const deployments = createDeployments({
     ...baseOf('deployments'),
@@ -281,7 +280,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     logins,
     automation,
     planning,
-    slotVolumes: data.slotVolumes,
+    existingVolumes: data.existingVolumes,
     usage,
     paths,
     ports,

@@ -151,7 +151,7 @@ function certificateDeps({ crypto, https, security }: ServicesDeps) {
 function createControl(
   deps: ServicesDeps,
   allocator: Allocator,
-  { planning, automation, slotVolumes }: Features,
+  { planning, automation, existingVolumes }: Features,
 ): BoundService {
   const { store, clock, random, log, security, group, checkTemplate } = deps;
   const desiredRoot = new DesiredRoot({ clock, random, log, ...certificateDeps(deps) });
@@ -170,7 +170,7 @@ function createControl(
     raft: group,
     checkTemplate,
     plan: (change, signal) => planning.explain.planText(change, signal),
-    recordSlotVolumes: (change, signal) => slotVolumes.record(change, signal),
+    recordExistingVolumes: (change, signal) => existingVolumes.record(change, signal),
     automation,
     addressUsage: (networkId) => allocator.usageOf(networkId),
     ...secretDriversOf(deps),

@@ -21,7 +21,6 @@ export interface PlanningDeps extends Pick<ChangeContext, 'successorOf'> {
   /** Checks the labels for automation, as for a real change. */
   readonly automation?: Automation;
   readonly supervisor?: Supervisor | undefined;
-  readonly risksOnNodes?: ExplainDeps['risksOnNodes'];
   readonly networkProblemsOf?: ExplainDeps['networkProblemsOf'];
 }
 
@@ -52,7 +51,6 @@ export function createPlanning(deps: PlanningDeps): Planning {
       ...deps.store.view((tx) => stockManagerWarnings(spec, tx.find('node', by.all()), loginLosses(tx, spec))),
     ],
     check: checkServiceRequest,
-    risksOnNodes: deps.risksOnNodes,
     needsForecast,
     mover: rebalancer,
     networkProblemsOf: deps.networkProblemsOf ?? (() => []),

@@ -100,8 +100,9 @@ it('refuses a copy the volumes of slots, also before they have a record', async 
   expect(await dialogue.answer('deploy')).toContain('volume pg1 belongs to stack shop');
 });
 
-it('leaves volumes alone that no service stays with, because each node has its own', async () => {
-  await run('declare web web:1 volume=cache', 'deploy', 'file staging', 'declare web web:1 volume=cache', 'deploy');
+it('leaves caches alone, because each node has its own', async () => {
+  const web = 'declare web web:1 volume=cache com.swarmkit.data.keep=false';
+  await run(web, 'deploy', 'file staging', web, 'deploy');
   expect(findings()).toEqual([]);
 });
 

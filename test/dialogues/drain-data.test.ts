@@ -100,11 +100,8 @@ it.each([
   expect(places()).toMatchObject({ va: 'w2', log: 'w2' });
 });
 
-it('does not drain a service that would lose its volume, until it has the label', async () => {
-  await run('service create --name a --image db:1 --volume va:/data', 'nodes w2', 'advance 5s');
-  expect(await dialogue.answer(DRAIN)).toMatch(/swarmctl: va cannot be moved.*com.swarmkit.data=stay/);
-  expect([runningOn(), hasDrained()]).toEqual([['w1'], false]);
-  await run('service update a --label com.swarmkit.data=stay', DRAIN);
+it('moves the volume of a service without the label', async () => {
+  await run('service create --name a --image db:1 --volume va:/data', 'nodes w2', 'advance 5s', DRAIN);
   expect([places(), runningOn()]).toEqual([{ va: 'w2' }, ['w2']]);
 });
 

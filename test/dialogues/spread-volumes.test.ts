@@ -60,10 +60,10 @@ describe('a Compose service without the label for data', () => {
   });
 
   it('gets its records while it runs, and keeps its tasks', async () => {
-    await create(`${OF_STACK} --replicas 2 ${ONE_PER_NODE} ${PER_SLOT}`);
+    await create(`${OF_STACK} --label ${DATA_KEEP_LABEL}=false --replicas 2 ${ONE_PER_NODE} ${PER_SLOT}`);
     expect(recorded()).toEqual([]);
     const tasks = await dialogue.answer('tasks');
-    await run(`stock shop_kv ${DEFAULTS_LABEL}=true`, 'change-leader');
+    await run(`stock shop_kv ${DATA_KEEP_LABEL}=true`, 'change-leader');
     expect(recorded()).toEqual(['kv-1', 'kv-2']);
     expect(await dialogue.answer('tasks')).toBe(tasks);
   });
@@ -120,10 +120,10 @@ describe('a Compose service without the label for data', () => {
     expect(recorded()).toEqual([]);
   });
 
-  it('lets its volumes be forgotten once it says that they are caches', async () => {
+  it('loses its records once it says that they are caches', async () => {
     await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
     expect(await dialogue.answer('data forget kv')).toContain(`give it the label ${DATA_KEEP_LABEL}=false`);
-    await run(`service update shop_kv --label-add ${DATA_KEEP_LABEL}=false`, 'data forget kv');
+    await run(`service update shop_kv --label-add ${DATA_KEEP_LABEL}=false`);
     expect(recorded()).toEqual([]);
   });
 });
@@ -180,37 +180,47 @@ describe('a drain with --move-data', () => {
     await run('lose w4', 'advance 1m');
     expect(await dialogue.answer(drain)).toContain('do not remove node');
   });
-
-  it.each(['--move-data --yes', ''])('advises no label that a spread service cannot have: %s', async (flags) => {
-    await create(`${OF_COMPOSE} --replicas 2 ${ONE_PER_NODE} --volume kv:/kv`);
-    const said = await dialogue.answer(`node drain ${places()[1]} ${flags}`);
-    expect(said).toContain('kv');
-    expect(said).not.toContain('=stay');
-  });
 });
 
-describe('the copy that a replica of a spread service has left', () => {
-  it.each([2, 3])('is reported after a drain with %i replicas, until one uses it again', async (replicas) => {
-    await create(`${OF_COMPOSE} --replicas ${replicas} ${ONE_PER_NODE} --volume kv:/kv`);
-    const node = places()[2];
-    const left = [{ code: 'data-left-behind', what: `service shop_kv has left kv behind on ${node}` }];
-    await run(`node drain ${node}`);
-    expect(findings()).toMatchObject(left);
-    await run(`node activate ${node}`);
-    // With a node to spare, the replica has started there, and stays.
-    expect(findings()).toMatchObject(replicas === 2 ? left : []);
+describe.each([
+  ['a spread service', `${OF_COMPOSE} ${ONE_PER_NODE}`],
+  ['a plain service', ''],
+])('a replica of %s that has its own copy', (_, flags) => {
+  beforeEach(() => create(`${flags} --replicas 2 --volume kv:/kv`));
+
+  it('waits for its node, although another is free, and returns to it', async () => {
+    const before = places();
+    await run(`lose ${before[2]}`, 'advance 1m', 'change-leader');
+    expect(await dialogue.answer('task why shop_kv.2')).toContain(
+      `its copy of volume kv is on ${before[2]}, which is down`,
+    );
+    await run(`return ${before[2]}`, 'advance 1m', 'service update shop_kv --force');
+    expect(places()).toEqual(before);
   });
 
-  it.each([
-    ['an update', 'service update shop_kv --force'],
-    ['a stop', 'stack stop shop'],
-    ['scaling, which warns of it', 'service scale shop_kv=2'],
-  ])('is not reported during %s', async (_, command) => {
-    await create(`${OF_COMPOSE} --replicas 3 ${ONE_PER_NODE} --volume kv:/kv`);
-    expect(await dialogue.answer(`${command} --detach`)).not.toMatch(/swarmctl: (?!warning)/);
-    for (let step = 0; step < 40; step++) {
-      expect(findings()).toEqual([]);
-      await dialogue.answer('advance 250ms');
-    }
+  it.each([`service update shop_kv --label-add ${DATA_KEEP_LABEL}=false`, 'node rm NODE'])(
+    'starts elsewhere after %s',
+    async (command) => {
+      const lost = places()[2] ?? '';
+      await run(`lose ${lost}`, 'advance 1m');
+      await dialogue.answer(command.replace('NODE', lost));
+      await run();
+      expect(await dialogue.answer('service ls')).toContain('2/2');
+    },
+  );
+
+  it('is not left behind by a drain that would move it', async () => {
+    const before = places();
+    const said = await dialogue.answer(`node drain ${before[2]} --move-data --yes`);
+    expect(said).toContain(`each node has its own copy, which cannot be moved. If that is a cache, add the label`);
+    await run();
+    expect(places()).toEqual(before);
+  });
+
+  it('finds its copy again after all were stopped', async () => {
+    const before = Object.values(places()).sort();
+    await run('service scale shop_kv=0', 'nodes w4 w5 w6');
+    await run('service scale shop_kv=2');
+    expect(Object.values(places()).sort()).toEqual(before);
   });
 });

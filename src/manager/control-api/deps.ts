@@ -45,8 +45,8 @@ export interface ControlContext {
   readonly checkTemplate?: (spec: TaskSpec) => string | undefined;
   /** Describes what a change of a service would do. Absent: the label that asks for a plan is an ordinary label. */
   readonly plan?: (change: ServiceChange, signal: AbortSignal) => Promise<string>;
-  /** Records the volumes that nodes have for the new slots of a service. Absent: no node is asked for them. */
-  readonly recordSlotVolumes?: (change: ServiceReview, signal: AbortSignal) => Promise<void>;
+  /** Records which nodes have the volumes that a service is about to get. Absent: no node is asked for them. */
+  readonly recordExistingVolumes?: (change: ServiceReview, signal: AbortSignal) => Promise<void>;
   /** Usage of each subnet of a network; undefined when it is unknown. */
   readonly addressUsage?: (networkId: string) => readonly SubnetUsage[] | undefined;
   /** Absent: the labels of automation are ordinary labels. */

@@ -14,7 +14,7 @@ import {
   noteRead,
 } from '../../api/index.js';
 import { newId, refusal } from '../../base/index.js';
-import { isPerSlot, volumePatterns } from '../../features/data/model/index.js';
+import { volumePatterns } from '../../features/data/model/index.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
@@ -64,9 +64,9 @@ export function serviceHandlers(
 function changingHandlers(control: ControlContext): Handlers<'createService' | 'updateService' | 'removeService'> {
   const write = async (change: ServiceChange, call: CallContext, seen?: Version) => {
     if (asksForPlan(change.spec)) await refusePlan(control, change, call.signal);
-    if (control.recordSlotVolumes !== undefined && mayHaveSlotVolumes(change)) {
+    if (control.recordExistingVolumes !== undefined && mayHaveLocalVolumes(change)) {
       const review = control.store.view((tx) => reviewService(tx, control, change));
-      await control.recordSlotVolumes(review, call.signal);
+      await control.recordExistingVolumes(review, call.signal);
     }
     return await commit(control, call, (tx) => ({
       service: storeService(tx, control, draftService(tx, control, change, seen)),
@@ -90,8 +90,8 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
 }
 
 /** Spares other services a second review. */
-function mayHaveSlotVolumes({ serviceId: id, spec }: ServiceChange): boolean {
-  return volumePatterns({ id, spec }).some(isPerSlot);
+function mayHaveLocalVolumes({ serviceId: id, spec }: ServiceChange): boolean {
+  return volumePatterns({ id, spec }).length > 0;
 }
 
 /** Checks a change of a service as the Control service does, without making it. */

@@ -25,6 +25,7 @@ import { needsOf } from '../../specs/needs.js';
 import type { ObjectEvent, WriteTransaction } from '../../store/index.js';
 import type { NodeInfo } from './node-info.js';
 import { requirementsOf, type Mate, type Requirements } from './requirements.js';
+import type { SlotHomes } from './slot-homes.js';
 
 /** The kinds of resources that {@link Affinities} reads. */
 export const RECORD_KINDS = [DATA_KIND, SPREAD_KIND, DEPLOYMENT_KIND];
@@ -49,12 +50,12 @@ export class Affinities {
   hasFailed = false;
 
   constructor(
-    cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[] },
+    cluster: { node(id: string): NodeInfo | undefined; readonly nodes: readonly NodeInfo[]; readonly homes: SlotHomes },
     tasks: ReadonlyMap<string, Task>,
     private readonly supervisor?: Supervisor,
   ) {
     this.#nodes = () => cluster.nodes;
-    this.data = new DataPlaces(cluster.node.bind(cluster), this.#nodes);
+    this.data = new DataPlaces(cluster.node.bind(cluster), this.#nodes, cluster.homes);
     this.groups = new GroupPlaces({
       tasks,
       record: (volume) => this.data.record(volume),
@@ -76,7 +77,7 @@ export class Affinities {
     try {
       if (table === 'resource') {
         this.data.update(object, isGone);
-        return this.#updateDeployment(object, isGone) || object.kind === DATA_KIND || wasUnread;
+        return this.#updateDeployment(object, isGone) || object.kind !== DEPLOYMENT_KIND || wasUnread;
       }
       const isInGroup = this.groups.updateService(object, isGone);
       const isMember = this.members.updateService(object, isGone);

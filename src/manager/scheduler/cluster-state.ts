@@ -357,7 +357,9 @@ export class ClusterState {
     if (info === undefined) return;
     this.#nodes.delete(nodeId);
     this.homes.forgetNode(nodeId);
-    if (this.#mesh.delete(nodeId) && this.#mesh.size === 0) this.#capacityGrew = true;
+    this.#mesh.delete(nodeId);
+    // A task may have waited for its copy of a volume on that node, or for the last node of the mesh.
+    this.#capacityGrew = true;
     this.byLoad.remove(info);
     this.#nodeList = undefined;
     for (const task of info.tasks()) this.#homeless.add(task.nodeId, task.id);

@@ -16,7 +16,7 @@ import {
 import { cachedIfFrozen } from '../../base/index.js';
 import { suitsFullDisk } from '../../features/backups/model/disk-use.js';
 import type { DataPlace } from '../../features/data/model/data-places.js';
-import { isPerSlot, localVolumeSources } from '../../features/data/model/index.js';
+import { localVolumeSources } from '../../features/data/model/index.js';
 import { GPU_RESOURCE, rightsOf } from '../../features/devices/model/index.js';
 import type { Fellows } from '../../features/groups/model/member-places.js';
 import { privatePortsOf } from '../../features/ports/model/index.js';
@@ -111,12 +111,12 @@ export function isAttachment({ spec }: Task): boolean {
  * A key that is equal for tasks with equal requests: tasks of one service and version that have no node, or the same
  * one. Tasks without a version share a key if their requirements are equal. SwarmKit places each of those separately,
  * at the full cost.
- * @param hasData whether any volume has a record. Tasks with a volume for each slot then differ.
+ * @param hasData whether any volume has a record. Tasks with local volumes then differ by their slots.
  */
 export function requestKey(task: Task, hasData = true): string {
   const version = task.specVersion === undefined ? signatureOf(task) : task.specVersion.index;
   const key = `${task.nodeId}/${task.serviceId}/${version}`;
-  return hasData && localVolumeSources(task.spec).some(isPerSlot) ? `${key}/${task.slot}` : key;
+  return hasData && localVolumeSources(task.spec).length > 0 ? `${key}/${task.slot}` : key;
 }
 
 function signatureOf(task: Task): string {

@@ -35,6 +35,10 @@ export class SlotHomes {
   of(task: Task): string | undefined {
     return this.#homes.get(task.serviceId)?.get(slotOf(task))?.nodeId;
   }
+
+  nodesOf(serviceId: string): ReadonlySet<string> {
+    return new Set([...(this.#homes.get(serviceId)?.values() ?? [])].map(({ nodeId }) => nodeId));
+  }
 }
 
 /** Tasks of global services have no slot, and are created with their node. */

@@ -8,6 +8,7 @@ import { runBugs } from '../bugs/scenario.js';
 import { runCopies } from '../copies/scenario.js';
 import { runCrowd, SMALL_CROWD } from '../tasks/crowd.js';
 import { runData } from '../data/scenario.js';
+import { runStackFiles } from '../data/stack-files.js';
 import { runDeployments } from '../deployments/scenario.js';
 import { earlierProgram } from '../releases/earlier-program.js';
 import { runMembers } from '../members/scenario.js';
@@ -48,6 +49,7 @@ export const SIMULATORS: Readonly<Record<string, Simulator>> = {
   migrations: runMigrations,
   deployments: runDeployments,
   data: runData,
+  'stack-files': runStackFiles,
   takeovers: runTakeovers,
   copies: runCopies,
   members: runMembers,

@@ -69,14 +69,17 @@ describe('volumes that exist without a record', () => {
     expect(places()).toEqual(['w3', 'm1', 'w2']);
   });
 
-  it('get the replica that service scale adds, or a warning if two nodes have one', async () => {
-    const { deploy, run, places, create } = await start();
+  it('get the replica that service scale adds, unless two nodes have one', async () => {
+    const { swarm, deploy, run, places, create } = await start();
     await deploy(kvFile({ replicas: 1 }, PER_SLOT));
     const [first = ''] = places();
     create(first, 'shop_kv-2');
     for (const node of ['w2', 'w3']) create(node, 'shop_kv-3');
-    expect(await run('service scale shop_kv=3')).toContain('each have a volume shop_kv-3');
-    expect(places().slice(0, 2)).toEqual([first, first]);
+    const { code, text } = await swarm.run('service scale shop_kv=3');
+    expect([code, text]).toEqual([1, expect.stringContaining('w2 and w3 each have a volume shop_kv-3')]);
+    await run('data assign shop_kv-3 --node w3 --yes');
+    await run('service scale shop_kv=3');
+    expect(places()).toEqual([first, first, 'w3']);
   });
 
   it.each(NODES)('get the replica that any client adds, as docker service scale does: on %s', async (node) => {
@@ -137,6 +140,38 @@ describe('volumes that exist without a record', () => {
   });
 });
 
+describe('a plain service', () => {
+  const CREATE = 'service create --name shop_kv --image kv:1 --volume kv:/kv';
+
+  it.each(NODES)('starts on %s, which has its volume from before', async (node) => {
+    const { run, places, create } = await start();
+    create(node, 'kv');
+    await run(CREATE);
+    expect(places()).toEqual([node]);
+  });
+
+  it('is refused if two nodes have files in its volume, unless its constraints choose one', async () => {
+    const { swarm, run, places, create } = await start();
+    for (const node of ['m1', 'w3']) create(node, 'kv');
+    const { code, text } = await swarm.run(CREATE);
+    expect([code, text]).toEqual([1, expect.stringContaining('m1 and w3 each have a volume kv')]);
+    await run(`${CREATE} --constraint node.role==worker`);
+    expect(places()).toEqual(['w3']);
+  });
+
+  it.each(['removed', 'made anew'])('starts afresh if its volume was %s after the service was removed', async (how) => {
+    const { swarm, run, places, create } = await start();
+    await run(CREATE);
+    const [node = ''] = places();
+    await run('service rm shop_kv');
+    await swarm.cluster.step(20_000);
+    swarm.machine(node).executor.localVolumes.volumes.delete('kv');
+    if (how === 'made anew') create(node, 'kv');
+    await run(`${CREATE} --timeout 30s`);
+    expect(places()).toEqual([how === 'made anew' ? node : expect.any(String)]);
+  });
+});
+
 it('names the volume of each slot that a deployment removes', async () => {
   const { deploy } = await start();
   await deploy(spread(3, PER_SLOT));
@@ -163,16 +198,17 @@ describe('a spread service with one name for its volumes', () => {
     expect(places()).toEqual([first, second]);
   });
 
-  it('keeps its replicas on their nodes in an update, and warns if a constraint moves one', async () => {
-    const { deploy, run, places } = await start();
+  it('keeps its replicas on their nodes in an update, even if a constraint would move one', async () => {
+    const { swarm, deploy, run, places } = await start();
     await deploy(spread(2));
     const before = places();
     for (let round = 0; round < 3; round++) {
       expect(await run('service update shop_kv --force')).not.toContain('warning');
       expect(places()).toEqual(before);
     }
-    const said = await run(`service update shop_kv --constraint node.hostname!=${before[0]}`);
-    expect(said.match(/warning: shop_kv on \w+/g)).toEqual([`warning: shop_kv on ${before[0]}`]);
+    await swarm.run(`service update shop_kv --constraint node.hostname!=${before[0]} --detach`);
+    await swarm.cluster.step(60_000);
+    expect(before).toEqual(expect.arrayContaining(places()));
   });
 
   it.each(['service scale shop_kv=1', 'data forget shop_kv'])(
@@ -227,7 +263,7 @@ describe('a spread service with one name for its volumes', () => {
     create('m1', 'shop_kv');
     await deploy(spread(1));
     await run('data move shop_kv --to w2');
-    await deploy(spread(2));
+    await deploy(spread(3));
     swarm.cluster.crash(swarm.machine('w2'), 'machine');
     await swarm.cluster.step(60_000);
     expect(places().sort()).toEqual(['m1', 'w3']);

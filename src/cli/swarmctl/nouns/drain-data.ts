@@ -1,7 +1,6 @@
 import { explainStockLeader, shownNodeName, type Node, type VolumeMove } from '../../../api/index.js';
-import { argv, Code, commandLine, humanSize, isSwarmError, listOf, refusal } from '../../../base/index.js';
-import { recordedVolumes, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
-import { DATA_LABEL } from '../../../features/data/model/index.js';
+import { Code, humanSize, isSwarmError, listOf, refusal } from '../../../base/index.js';
+import { recordedVolumes } from '../../../features/data/client/node-volumes.js';
 import {
   previewsAdvice,
   volumesToDrain,
@@ -42,11 +41,11 @@ export async function drainWithData(
   const node = await resolveNode(session, given);
   const targetIds = await Promise.all((flags.to ?? []).map(async (to) => (await resolveReadyNode(session, to)).id));
   if (targetIds.includes(node.id)) throw new UsageError(`--to: name another node than ${given}, which is drained`);
-  const { previews, ...onNode } = await volumesToDrain(session, node);
+  const { previews } = await volumesToDrain(session, node);
   const { moves, movedServiceIds } = await session.data
     .planDrain({ nodeId: node.id, targetIds, stayingVolumes: [...previews.volumes] }, session.stream)
     .catch(explainStockLeader('move the volumes of a node in a drain'));
-  await showPlan(session, node, moves, onNode);
+  await showPlan(session, node, moves);
   await notePreviews(session, node, previews);
   if (flags.plan === true) return;
   if (moves.length > 0 && flags.yes !== true) await confirm(session, `Move these volumes, and drain ${given}?`);
@@ -79,12 +78,7 @@ export async function notePreviews(session: Session, node: Node, previews: Drain
 }
 
 /** @throws if a volume fits nowhere. */
-async function showPlan(
-  session: Session,
-  node: Node,
-  moves: readonly VolumeMove[],
-  onNode: NodeVolumes,
-): Promise<void> {
+async function showPlan(session: Session, node: Node, moves: readonly VolumeMove[]): Promise<void> {
   const rows = moves.map(({ volumes, sizeBytes, hostname, services }) => [
     volumes.join(', '),
     sizeBytes === undefined ? 'unknown' : humanSize(sizeBytes),
@@ -93,7 +87,6 @@ async function showPlan(
   ]);
   if (rows.length === 0) await session.report.note(`node ${shownNodeName(node)} has no volumes to move`);
   else await session.print(session.table(COLUMNS, rows));
-  if (onNode.unrecorded.length > 0) session.report.warn(untrackedText(onNode));
   const stuck = moves.filter(({ nodeId }) => nodeId === '');
   for (const { volumes, refusals } of stuck) {
     const reasons = refusals.length > 0 ? refusals : ['the swarm has no other node: add one with swarmctl node add'];
@@ -104,23 +97,7 @@ async function showPlan(
 }
 
 async function checkNothingLeft(session: Session, node: Node): Promise<void> {
-  const onNode = await volumesToDrain(session, node);
-  const { recorded, unrecorded } = onNode;
+  const { recorded } = await volumesToDrain(session, node);
   const name = shownNodeName(node);
   if (recorded.length > 0) throw refusal(`node ${name} still has ${listOf(recorded.map((volume) => volume.name))}`);
-  if (unrecorded.length === 0) return;
-  const command = commandLine(argv`swarmctl node drain ${name} --wait`);
-  throw refusal(`${untrackedText(onNode)}. If you do not need those files, run ${command}`);
-}
-
-function untrackedText({ unrecorded, spread }: NodeVolumes): string {
-  const ofSpread = unrecorded.filter((volume) => spread.includes(volume));
-  const unlabelled = unrecorded.filter((volume) => !spread.includes(volume));
-  const texts = [
-    unlabelled.length > 0 &&
-      `${listOf(unlabelled, Infinity)} cannot be moved, because the swarm only moves the volumes of services with the label ${DATA_LABEL}=stay: add that label`,
-    ofSpread.length > 0 &&
-      `${listOf(ofSpread, Infinity)} cannot be moved, because each node of a spread service has its own copy: save this node's files with swarmctl task cp`,
-  ];
-  return texts.filter((text) => text !== false).join('. ');
 }

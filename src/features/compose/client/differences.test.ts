@@ -42,20 +42,6 @@ function translated(db: object, deployed?: Spec, others = {}) {
   return { db: services['db'], refused: keys(remarks.obstacles), noted: keys(remarks.noted.map(({ key }) => key)) };
 }
 
-it.each<[string, string, object, boolean]>([
-  ['a fixed name', 'shop_kv', { replicas: 2, placement: { max_replicas_per_node: 1 } }, true],
-  ['a name for each node', 'kv-{{.Node.Hostname}}', { replicas: 2 }, true],
-  ['a name for each slot', 'kv-{{.Task.Slot}}', { replicas: 2, placement: { max_replicas_per_node: 1 } }, false],
-  ['one replica', 'shop_kv', { placement: { max_replicas_per_node: 1 } }, false],
-  ['replicas on one node', 'shop_kv', { replicas: 2 }, false],
-  ['a global service', 'shop_kv', { mode: 'global' }, false],
-])('a volume with %s is noted if replicas can start without their files', (_what, name, deploy, isNoted) => {
-  const db = { deploy, volumes: [{ type: 'volume', source: 'kv', target: '/kv' }] };
-  const remarks = new Remarks();
-  translate({ ...projectOf({ db }), volumes: { kv: { name } } }, siteWith(), remarks);
-  expect(remarks.noted.some(({ kind }) => kind === 'volume-per-node')).toBe(isNoted);
-});
-
 describe('a port', () => {
   const PORT = { target: 5432, published: '5432', protocol: 'tcp' };
   const OPEN = { endpoint: { ports: [{ targetPort: 5432, publishedPort: 5432 }] } };

@@ -1,9 +1,7 @@
-import { isPerSlot } from '../../data/model/index.js';
 import { hasComposeDefaults } from './defaults.js';
-import { localVolumesOf } from './mounts.js';
 import { ownerOf } from './network-mode.js';
-import { deployedAs, isSpread, PER_NODE_OR_TASK, type DeployTarget } from './placement.js';
-import { awaitedBy, isGlobal, isJob, replicasOf, type NamedService } from './project.js';
+import { deployedAs, type DeployTarget } from './placement.js';
+import { awaitedBy, isJob, replicasOf, type NamedService } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -38,26 +36,7 @@ export function noteDifferences(namedService: NamedService, deployTarget: Deploy
     const text = 'it is not a soft limit here: a task waits for a node with that much unreserved';
     remarks.note('memory-reservation', `${key}.mem_reservation`, text);
   }
-  noteCopiesOnNodes(namedService, remarks);
   if (deployedAs(namedService, deployTarget) === undefined) noteOnce(namedService, deployTarget, remarks);
-}
-
-/**
- * Notes the writable local volumes of a service whose replicas may run on several nodes. Each node then has its own
- * volume of that name, and a replica that moves to another node finds other files there.
- */
-function noteCopiesOnNodes(namedService: NamedService, remarks: Remarks): void {
-  const { name, service } = namedService;
-  const volumes = localVolumesOf(namedService).filter(({ driver_opts }) => driver_opts === undefined);
-  const mayUseSeveralNodes = isSpread(namedService) || volumes.some((volume) => PER_NODE_OR_TASK.test(volume.name));
-  if (!mayUseSeveralNodes || isGlobal(service) || isJob(namedService) || replicasOf(service) <= 1) return;
-  for (const volume of volumes) {
-    const isWritten = service.volumes?.some(({ source, read_only }) => source === volume.key && read_only !== true);
-    if (isWritten !== true || isPerSlot(volume.name)) continue;
-    const text = 'a replica that starts on another node gets other files, or none, in';
-    const remedy = "to keep each replica with its files, put {{.Task.Slot}} into the volume's name";
-    remarks.note('volume-per-node', `services.${name}`, text, { about: volume.name, remedy });
-  }
 }
 
 /** Adds the notes that only a new service gets. They apply to many services, and would be noise in every deployment. */

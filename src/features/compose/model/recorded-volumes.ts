@@ -1,6 +1,5 @@
-import { parseSwitch, unlessWrong } from '../../../api/index.js';
-import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import {
+  declinesToKeep,
   isPerSlot,
   localVolumesOf,
   slotOfVolume,
@@ -9,7 +8,6 @@ import {
   volumePattern,
   volumeStorage,
 } from '../../data/model/index.js';
-import { hasComposeDefaults } from './defaults.js';
 import { pinningVolumesOf, staysWithData, type DeployTarget } from './placement.js';
 import {
   isGlobal,
@@ -80,13 +78,8 @@ function isRecorded(
   deployTarget: DeployTarget,
 ): boolean {
   if (staysWithData(namedService, deployTarget)) return true;
-  if (isGlobal(namedService.service) || isJob(namedService) || !keepsFiles(namedService, deployTarget)) return false;
+  if (isGlobal(namedService.service) || isJob(namedService) || declinesToKeep(namedService.service.deploy?.labels))
+    return false;
   const storage = volumeStorage(driver, driver_opts);
   return storage === 'plain' || (isPerSlot(name) && storage !== 'memory');
-}
-
-function keepsFiles(namedService: NamedService, deployTarget: DeployTarget): boolean {
-  const value = namedService.service.deploy?.labels?.[DATA_KEEP_LABEL];
-  if (value === undefined) return hasComposeDefaults(namedService, deployTarget);
-  return unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) !== false;
 }

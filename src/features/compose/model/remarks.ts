@@ -50,8 +50,7 @@ export type NoteKind =
   | 'unsent-change'
   | 'unsent-files'
   | 'unset-variable'
-  | 'unused-setting'
-  | 'volume-per-node';
+  | 'unused-setting';
 
 /** A difference from `docker compose up` on which the user must act, or that would otherwise mislead. */
 export interface Note {

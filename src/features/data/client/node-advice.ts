@@ -8,7 +8,7 @@ import {
   type MemberAdvice,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { DATA_LABEL, lossOf, moveCommand, nodeTrouble } from '../model/index.js';
+import { lossOf, moveCommand, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
 /** Lines about a node's volumes, and then what the user can do. */
@@ -26,13 +26,12 @@ export function drainAdvice(volumes: NodeVolumes, members: MemberAdvice | undefi
       ? `note: volume ${volume} stays on ${name}, and no service uses it`
       : `warning: volume ${volume} stays on ${name}, so ${listOf(services)} cannot run while the node is drained`,
   );
-  const all = [...unrecordedLines(volumes), ...lines];
-  if (members !== undefined) return withMembers(all, members, `${name} keeps ${listOf(members.volumes, Infinity)}`);
+  if (members !== undefined) return withMembers(lines, members, `${name} keeps ${listOf(members.volumes, Infinity)}`);
   const remedies = [
     { text: 'to run elsewhere', command: moveLine(recorded) },
     { text: 'to run there again', command: commandLine(argv`swarmctl node activate ${name}`) },
   ];
-  return { lines: all, remedies: recorded.length > 0 ? remedies : [] };
+  return { lines, remedies: recorded.length > 0 ? remedies : [] };
 }
 
 /**
@@ -74,12 +73,11 @@ export function removalAdvice(volumes: NodeVolumes, members: MemberAdvice | unde
     const loss = volume.services.length === 0 ? '' : `, so ${listOf(volume.services)} cannot run`;
     return [`warning: volume ${volume.name} has left the swarm with ${name}${loss}`, ...choices].join('; ');
   });
-  const all = [...unrecordedLines(volumes), ...lines];
   if (members !== undefined)
-    return withMembers(all, members, `${name} has left the swarm with ${listOf(members.volumes, Infinity)}`);
+    return withMembers(lines, members, `${name} has left the swarm with ${listOf(members.volumes, Infinity)}`);
   const assign = commandLine(argv`swarmctl data assign ${recorded.map((one) => one.name)} --node NODE`);
   const remedy = `if that machine still has the files, let it join again, and run ${assign}`;
-  return { lines: [...all, ...(recorded.length > 0 ? [remedy] : [])], remedies: [] };
+  return { lines: [...lines, ...(recorded.length > 0 ? [remedy] : [])], remedies: [] };
 }
 
 function withoutMembers(volumes: readonly DataVolume[], members: MemberAdvice | undefined): readonly DataVolume[] {
@@ -101,13 +99,6 @@ function remediesOf({ steps }: MemberAdvice): NodeAdvice['remedies'] {
     text: sentence.replace(/:$/, ''),
     ...(command.length > 0 && { command: commandLine(command) }),
   }));
-}
-
-function unrecordedLines({ node, unrecorded, spread }: NodeVolumes): readonly string[] {
-  if (unrecorded.length === 0) return [];
-  const warning = `warning: tasks start elsewhere without the files of ${listOf(unrecorded, Infinity)}, which stay on ${shownNodeName(node)}`;
-  if (unrecorded.every((volume) => spread.includes(volume))) return [warning];
-  return [`${warning}; the label ${DATA_LABEL}=stay keeps a service with its volumes`];
 }
 
 function withServices({ name, services }: DataVolume): string {

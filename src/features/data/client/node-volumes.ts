@@ -1,38 +1,16 @@
-import { isOnNode, isRunnable, type DataVolume, type MemberAdvice, type Node } from '../../../api/index.js';
+import type { DataVolume, MemberAdvice, Node } from '../../../api/index.js';
 import { Code, isSwarmError } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
-import { hasCopyOnEachNode, localVolumesOf, sourcesWith } from '../model/index.js';
 
 /** The local volumes on a node, which become unusable if the node is drained or removed. */
 export interface NodeVolumes {
   readonly node: Node;
   /** The volumes that have a data record. Their tasks wait for this node. */
   readonly recorded: readonly DataVolume[];
-  /** The volumes without a record. Their replicas start elsewhere, without the files. */
-  readonly unrecorded: readonly string[];
-  /** The volumes without a record of which each node of a spread service has its own copy. No label ties those. */
-  readonly spread: readonly string[];
 }
 
-/** The local volumes on a node. Call it before a drain or removal, which takes the tasks off the node. */
 export async function volumesOn(connection: Connection, node: Node): Promise<NodeVolumes> {
-  const [all, { tasks }] = await Promise.all([
-    recordedVolumes(connection),
-    connection.control.listTasks({ filters: { nodeIds: [node.id] } }, connection.call),
-  ]);
-  const known = new Set(all.map(({ name }) => name));
-  const mounted = tasks
-    .filter((task) => isOnNode(task) && isRunnable(task) && task.slot > 0n && task.jobIteration === undefined)
-    .flatMap((task) => (sourcesWith(task.spec, 'plain').length > 0 ? localVolumesOf(task) : []));
-  const unrecorded = [...new Set(mounted)].filter((volume) => !known.has(volume));
-  const { services } =
-    unrecorded.length === 0 ? { services: [] } : await connection.control.listServices({}, connection.call);
-  return {
-    node,
-    recorded: all.filter(({ nodeId }) => nodeId === node.id),
-    unrecorded,
-    spread: unrecorded.filter((volume) => services.some((service) => hasCopyOnEachNode(service, volume))),
-  };
+  return { node, recorded: (await recordedVolumes(connection)).filter(({ nodeId }) => nodeId === node.id) };
 }
 
 /**

@@ -89,6 +89,7 @@ export function withCheckResult(record: DataRecord, { exists, stamp, directory }
   const withCheck = (trouble: VolumeTrouble, stampId: string, movedTo = ''): DataRecord => ({
     ...record,
     isNew: false,
+    isTentative: false,
     check: create(VolumeCheckSchema, { nodeId, moveId, stampId, trouble, movedTo }),
   });
   if (!exists) return withCheck(VolumeTrouble.MISSING, recordedStampId);

@@ -26,6 +26,7 @@ import { VolumeLocks } from './volume-locks.js';
 import { CopyFinder, forClients, FULL_SEARCH, QUICK_SEARCH } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { planDrain } from './drain-plan.js';
+import { ExistingVolumes } from './existing-volumes.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
@@ -34,7 +35,6 @@ import { deleteOldCopy, goneCopies, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { recordAfterForgetting, planMove } from './rules.js';
-import { SlotVolumes } from './slot-volumes.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
 import { Stamper } from './stamper.js';
 import { servicesRestartedWith } from './users.js';
@@ -49,7 +49,7 @@ const CONNECT_MS = 15_000;
 export class DataServer implements Component {
   /** Replaces the files of volumes, for the restores of backups. */
   readonly replacer: Replacer;
-  readonly slotVolumes: SlotVolumes;
+  readonly existingVolumes: ExistingVolumes;
   readonly #deps: DataDeps;
   readonly #locks = new VolumeLocks();
   readonly #listing: DataListing;
@@ -60,7 +60,7 @@ export class DataServer implements Component {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.#copies = new CopyFinder(this.#deps);
     this.replacer = new Replacer(this.#deps, this.#locks, this.#copies);
-    this.slotVolumes = new SlotVolumes(this.#deps, this.#copies);
+    this.existingVolumes = new ExistingVolumes(this.#deps, this.#copies);
     this.#listing = new DataListing(this.#deps);
   }
 

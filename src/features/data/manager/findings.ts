@@ -4,8 +4,6 @@ import {
   isOnNode,
   isRunnable,
   nameOf,
-  statusMs,
-  TaskState,
   updatedMs,
   type DataRecord,
   type Finding,
@@ -14,33 +12,28 @@ import {
 } from '../../../api/index.js';
 import { argv, listOf, remedy } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
-import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   byLastUse,
   copiesOf,
   copiesOn,
-  DATA_LABEL,
   dataOfTask,
   dataRecord,
   dataRecords,
   homeName,
   isAt,
-  isNodeLost,
   isOfRemovedSlot,
   localVolumesOf,
   mountsLocalVolumes,
   mountsVolume,
   moveCommand,
-  nodesUsing,
   nodeTrouble,
   OVERLAP_REMEDY,
   overlapOf,
   ownVolumeAdvice,
   pinFor,
   rejoinedAs,
-  spreadRecord,
-  spreadVolumes,
+  staysWithVolume,
   volumePatterns,
   volumeUsers,
   type VolumeUsers,
@@ -79,7 +72,6 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         elsewhereFinding(tx, service, tasks) ??
         unpinnedFinding(tx, service, nowMs) ??
         leftBehindFinding(tx, service, tasks) ??
-        leftSpreadCopyFinding(tx, service, tasks) ??
         overlapFinding(tx, service);
       const subject = nameOf(service);
       return found === undefined ? [] : { ...found, id: `data:${subject}`, subject, serviceId: service.id };
@@ -135,7 +127,7 @@ function unpinnedFinding(tx: ReadTransaction, service: Service, nowMs: number): 
 }
 
 /**
- * Finds a single replica that has changed its node without its volumes. The finding lasts for as long as the store
+ * Finds a single replica that a stock leader has moved without its volumes. The finding lasts for as long as the store
  * keeps one of the replica's old tasks on the earlier node.
  */
 function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
@@ -145,7 +137,8 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
   const earlier = others.find(({ slot, nodeId }) => slot === last?.slot && nodeId !== last.nodeId);
   if (last === undefined || earlier === undefined) return undefined;
   const volumes = localVolumesOf(earlier).filter(
-    (volume) => mountsVolume(service, volume) && isLeftUnasked(tx, volume, earlier.nodeId),
+    (volume) =>
+      mountsVolume(service, volume) && staysWithVolume(service, volume) && isLeftUnasked(tx, volume, earlier.nodeId),
   );
   if (volumes.length === 0) return undefined;
   // No volume can be assigned to a removed node. If its machine joins again, it has another id.
@@ -159,46 +152,11 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
     severity: 'warning',
     code: 'data-left-behind',
     what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
-    why: `it has moved to ${to}, and local volumes do not follow; the label ${DATA_LABEL}=stay prevents that`,
+    why: `it has moved to ${to} while the volume had no record, as under a stock leader`,
     ...remedy(first, argv`swarmctl data assign ${volumes} --node ${isRemoved ? 'NODE' : from}`),
     sinceMs: createdMs(last),
     event: earlier.id,
   };
-}
-
-/**
- * Finds a node whose copy of a spread service's volume has lost its replica, as by a drain. Scaling down warns of the
- * copies that it leaves, and a node that is down has its own finding.
- */
-function leftSpreadCopyFinding(tx: ReadTransaction, service: Service, tasks: readonly Task[]): ServiceFinding {
-  const unusedCopies = spreadVolumes(service).flatMap((volume) => {
-    const used = nodesUsing(tx, volume);
-    return (spreadRecord(tx, volume)?.nodeIds ?? []).flatMap((nodeId) => (used.has(nodeId) ? [] : { volume, nodeId }));
-  });
-  if (unusedCopies.length === 0) return undefined;
-  const runnable = tasks.filter(isRunnable);
-  // A replica that has no node yet, as during an update, returns to its copy if it can.
-  const mayReturn = runnable.length === 0 || !runnable.every(isOnNode);
-  for (const last of byLastUse(tasks).filter(({ desiredState }) => desiredState < TaskState.REMOVE)) {
-    const volumes = unusedCopies.filter(({ nodeId }) => nodeId === last.nodeId).map(({ volume }) => volume);
-    const trouble = nodeTrouble(tx.get('node', last.nodeId));
-    if (volumes.length === 0 || isNodeLost(tx, last.nodeId) || (mayReturn && trouble !== 'drained')) continue;
-    const from = nodeName(tx, last.nodeId);
-    return {
-      severity: 'warning',
-      code: 'data-left-behind',
-      what: `service ${nameOf(service)} has left ${volumes.join(' and ')} behind on ${from}`,
-      why: `each node of a spread service has its own copy, and no replica runs on ${from} any more`,
-      ...remedy(
-        mayReturn && remedy('to let a replica return to it:', argv`swarmctl node activate ${from}`),
-        `if you need those files, copy them out of the volume on ${from}`,
-        `if they are only a cache, give the service the label ${DATA_KEEP_LABEL}=false`,
-      ),
-      sinceMs: statusMs(last),
-      event: last.id,
-    };
-  }
-  return undefined;
 }
 
 /** Whether the node has a copy of the volume that is not its home, and that no command has left there. */

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { isRunnable, NodeStatus_State, TaskState, type Task } from '../../../api/index.js';
+import { isRunnable, NodeStatus_State, TaskState, taskState, type Task } from '../../../api/index.js';
 import { errorText, runTogether, type Component, type Isolation, type Pace } from '../../../base/index.js';
+import { stockManagers } from '../../../specs/node-programs.js';
 import {
   by,
+  removeResource,
   runReconciler,
   type Batch,
   type ObjectEvent,
@@ -12,17 +14,21 @@ import {
 } from '../../../store/index.js';
 import {
   asksForRecord,
-  asksToKeepFiles,
   DATA_KIND,
   DATA_LABEL,
   dataRecord,
   dataRecords,
+  dataResourceName,
+  declinesToKeep,
+  isAtRest,
+  isCacheOf,
   isPerSlot,
   localVolumesOf,
   mountsVolume,
   moveTarget,
   putDataRecord,
   recordVolume,
+  servicesOf,
   volumePatterns,
   volumeUsers,
   withUses,
@@ -73,8 +79,10 @@ export class DataKeeper implements Component {
     return {
       tables: ['service', 'resource', 'node', 'task'],
       filter: concerns,
-      observe: ({ table, kind, object }) => {
-        if (table === 'resource') dirty = new Set(all);
+      observe: (event) => {
+        const { table, kind, object } = event;
+        if (table === 'resource' || (table === 'node' && changesStockManagers(event))) dirty = new Set(all);
+        if (event.table === 'task') dirty.add(event.object.serviceId);
         if (table !== 'service') return;
         for (const ids of [all, dirty]) {
           if (kind === 'remove') ids.delete(object.id);
@@ -109,6 +117,7 @@ export class DataKeeper implements Component {
       isolation.run(id, () => {
         for (const volume of batch.update((tx) => stayingVolumes(tx, id)))
           batch.update((tx) => recordVolume(tx, random, volume));
+        releaseCaches(batch, id);
         batch.update((tx) => spreadOut(tx, id, this.deps));
         keepOptionVolumes(batch, id, this.deps);
         repin(batch, id);
@@ -155,15 +164,36 @@ export class DataKeeper implements Component {
 function concerns(event: ObjectEvent): boolean {
   if (event.table === 'service') return hasLocalVolumes(event.object);
   if (event.table === 'resource') return event.object.kind === DATA_KIND;
-  if (event.table === 'task') return event.kind === 'update' && leavesItsCopy(event.object, event.oldObject);
+  if (event.table === 'task') return event.kind === 'update' && changesCopy(event.object, event.oldObject);
   if (event.table !== 'node' || event.kind !== 'update') return event.kind === 'remove';
-  return event.object.status?.state !== event.oldObject.status?.state;
+  return event.object.status?.state !== event.oldObject.status?.state || changesStockManagers(event);
 }
 
-/** Whether the task is told to stop, and may have been one of several replicas that have their own copy of a volume. */
-function leavesItsCopy(task: Task, before: Task): boolean {
-  if (isRunnable(task) || !isRunnable(before) || localVolumesOf(task).length === 0) return false;
-  return asksToKeepFiles(task.serviceAnnotations) && task.serviceAnnotations?.labels[DATA_LABEL] === undefined;
+/** Plain services have their pins only while there is a stock manager. */
+function changesStockManagers(event: ObjectEvent & { readonly table: 'node' }): boolean {
+  const before = event.kind === 'update' ? [event.oldObject] : [];
+  return stockManagers([event.object]).length !== stockManagers(before).length;
+}
+
+/** Removes the records that the swarm has made by itself, once the service says that its volumes are caches. */
+function releaseCaches(batch: Batch, serviceId: string): void {
+  const service = batch.update((tx) => tx.get('service', serviceId));
+  if (service === undefined || !declinesToKeep(service.spec?.annotations?.labels)) return;
+  for (const record of batch.update(dataRecords)) {
+    const { volume, isUnlabelled } = record;
+    if (!isUnlabelled || !isAtRest(record) || !mountsVolume(service, volume)) continue;
+    batch.update((tx) => {
+      if (isCacheOf(servicesOf(tx, [volume]), volume)) removeResource(tx, dataResourceName(volume));
+    });
+  }
+}
+
+/** Whether the task starts or is told to stop, and may be one of several replicas that have their own copy of a volume. */
+function changesCopy(task: Task, before: Task): boolean {
+  const starts = taskState(task) >= TaskState.STARTING && taskState(before) < TaskState.STARTING;
+  const stops = isRunnable(before) && !isRunnable(task);
+  if (!(starts || stops) || task.slot === 0n || localVolumesOf(task).length === 0) return false;
+  return task.serviceAnnotations?.labels[DATA_LABEL] === undefined;
 }
 
 /** The volumes for which the service asks for a record. */

@@ -66,7 +66,7 @@ export function recordAfterSwitch(record: DataRecord, moveId: string, aside: str
 export function recordAfterAssigning(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
-  const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds };
+  const unchecked = { check: undefined, isNew: false, isTentative: false, untoldNodeIds: earlierNodeIds };
   return recordAfterSettling({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 

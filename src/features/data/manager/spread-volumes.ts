@@ -1,29 +1,36 @@
 import {
   create,
   DataRecordSchema,
-  isOnNode,
-  isRunnable,
   nodeName,
+  TaskState,
+  taskState,
   type DataRecord,
+  type Service,
   type SpreadRecord,
 } from '../../../api/index.js';
-import { removeResource, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { by, removeResource, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
+  byLastUse,
+  copiedVolumes,
   dataRecord,
   dataResourceName,
   homeOfSpread,
+  isLasting,
   isMoving,
+  livesApart,
+  localVolumesOf,
+  mayHaveCopies,
   moveTarget,
-  needsCopyOnEachNode,
   nodesUsing,
   noteCopies,
+  outgrowsRecord,
   recordAfterScaling,
   removeSpreadRecord,
   servicesOf,
   spreadRecordFor,
   spreadRecords,
-  spreadVolumes,
+  staysWithData,
   tasksOfVolume,
   volumePatterns,
 } from '../model/index.js';
@@ -34,8 +41,8 @@ import { evict } from './users.js';
 type Deps = Pick<DataDeps, 'random' | 'clock'>;
 
 /**
- * Once a service spreads several replicas over nodes, each node needs its own volume. This replaces the data records
- * that the service got while it had one replica by spread records, and notes the nodes of its replicas there.
+ * Once tasks have to run on several nodes, each node needs its own volume. This replaces the data records that the swarm
+ * has made by itself by spread records, and notes the nodes of the service's replicas there.
  */
 export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: Deps): void {
   const service = tx.get('service', serviceId);
@@ -43,12 +50,14 @@ export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: D
   for (const volume of volumePatterns(service)) {
     const record = dataRecord(tx, volume);
     if (record?.isUnlabelled !== true || isMoving(record) || moveTarget(record) !== '') continue;
-    if (!needsCopyOnEachNode(tx, volume)) continue;
+    const users = servicesOf(tx, [volume]);
+    if (users.some(({ spec }) => staysWithData(spec))) continue;
+    if (!outgrowsRecord(service, record) && !isNeededElsewhere(tx, volume, record.nodeId)) continue;
     removeResource(tx, dataResourceName(volume));
     spreadRecords.put(tx, random, spreadRecordFor(record));
   }
-  for (const volume of spreadVolumes(service)) {
-    if (dataRecord(tx, volume) === undefined) noteCopies(tx, random, volume, nodesBySlot(tx, volume));
+  for (const volume of copiedVolumes(service)) {
+    if (dataRecord(tx, volume) === undefined) noteCopies(tx, random, volume, nodesBySlot(tx, serviceId, volume));
   }
 }
 
@@ -78,9 +87,10 @@ function recordAfterSpreading(
   // A user has assigned the volume to a node.
   if (dataRecord(tx, volume) !== undefined) return 'none';
   const [inUse, ...alsoInUse] = nodesUsing(tx, volume);
-  // Several nodes are in use until the orchestrator has removed the other replicas.
-  if (needsCopyOnEachNode(tx, volume) || alsoInUse.length > 0) return 'still spread';
   const services = servicesOf(tx, [volume]);
+  const isLabelled = services.some(({ spec }) => staysWithData(spec));
+  // Several nodes are in use until the orchestrator has removed the other replicas.
+  if (alsoInUse.length > 0 || (!isLabelled && hasSeveralCopies(tx, volume, services))) return 'still spread';
   const isWanted = services.length === 0 ? single !== undefined : services.some((one) => asksForRecord(one, volume));
   const nodes = spread.nodeIds.flatMap((id) => tx.get('node', id) ?? []);
   const home = homeOfSpread(spread, (id) => tx.get('node', id));
@@ -88,6 +98,7 @@ function recordAfterSpreading(
   const likeliest = nodes.find((node) => nodeName(node) === single?.hostname) ?? nodes[0];
   const nodeId = home ?? inUse ?? likeliest?.id;
   if (!isWanted || nodeId === undefined) return 'none';
+  if (!isLabelled && isNeededElsewhere(tx, volume, nodeId)) return 'still spread';
   const base = (home !== undefined && single) || create(DataRecordSchema, { volume, nodeId, isNew: true });
   // Replicas have used the copies on these nodes, so they must not be marked as outdated.
   const unused = (ids: readonly string[]): string[] => ids.filter((id) => !spread.nodeIds.includes(id));
@@ -104,10 +115,36 @@ function recordAfterSpreading(
     .reduce((result, node) => recordAfterScaling(result, node.id, nodeName(node), nowMs), record);
 }
 
-/** The nodes of the tasks that use the volume, with the lowest slot first. */
-function nodesBySlot(tx: ReadTransaction, volume: string): readonly string[] {
-  return tasksOfVolume(tx, volume)
-    .filter((task) => isOnNode(task) && isRunnable(task))
+/** Whether a service has several tasks, or services have last used different copies, even if one of them waits now. */
+function hasSeveralCopies(tx: ReadTransaction, volume: string, services: readonly Service[]): boolean {
+  if (services.some((service) => mayHaveCopies(service, volume))) return true;
+  const used = byLastUse(tasksOfVolume(tx, volume)).filter(({ nodeId }) => tx.get('node', nodeId) !== undefined);
+  const last = services.filter(isLasting).flatMap(({ id }) => used.find(({ serviceId }) => serviceId === id) ?? []);
+  return new Set(last.map(({ nodeId }) => nodeId)).size > 1;
+}
+
+/** Whether one of the volume's services has never used it on this node, and {@link livesApart} from the others. */
+function isNeededElsewhere(tx: ReadTransaction, volume: string, nodeId: string): boolean {
+  const [users, home] = [servicesOf(tx, [volume]), tx.get('node', nodeId)];
+  if (users.length < 2 || home === undefined) return false;
+  const there = tasksOfVolume(tx, volume).filter((task) => task.nodeId === nodeId);
+  const nodes = tx.find('node', by.all());
+  return users.some(
+    (user) => !there.some(({ serviceId }) => serviceId === user.id) && livesApart(user, users, home, nodes),
+  );
+}
+
+/** The nodes on which the service's replicas have last started with the volume, with the lowest slot first. */
+function nodesBySlot(tx: ReadTransaction, serviceId: string, volume: string): readonly string[] {
+  const started = byLastUse(tx.find('task', by.service(serviceId))).filter(
+    (task) =>
+      taskState(task) >= TaskState.STARTING &&
+      task.desiredState < TaskState.REMOVE &&
+      localVolumesOf(task).includes(volume) &&
+      tx.get('node', task.nodeId) !== undefined,
+  );
+  return [...Map.groupBy(started, ({ slot }) => slot).values()]
+    .flatMap(([last]) => last ?? [])
     .sort((a, b) => Number(a.slot - b.slot))
     .map(({ nodeId }) => nodeId);
 }

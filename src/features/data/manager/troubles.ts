@@ -3,27 +3,32 @@ import {
   isRunnable,
   nameOf,
   nodeFindingId,
+  nodeName,
   VolumeTrouble,
   type DataRecord,
   type Finding,
   type Task,
 } from '../../../api/index.js';
 import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
+import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { hasMajority, membersWith, objectsIn } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
   copiesOf,
+  copiesOfTask,
   dataOfTask,
   dataRecords,
   homeName,
   isLatestDirectory,
   isNodeLost,
+  localVolumesOf,
   moveCommand,
   needsCopyOnEachNode,
   nodeTrouble,
   rejoinedAs,
   servicesOf,
+  spreadRecord,
   type VolumeUsers,
 } from '../model/index.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
@@ -91,7 +96,7 @@ export function dataRemedy(tx: ReadTransaction, task: Task, backupOf: LastBackup
       volumeTrouble(tx, record, backupOf) ?? rejoinedTrouble(tx, record, backupOf) ?? nodeRemedy(tx, record, backupOf);
     if (found !== undefined) return remedy(found);
   }
-  return fullNodeRemedy(tx, task) ?? homelessRemedy(tx, task);
+  return fullNodeRemedy(tx, task) ?? copyRemedy(tx, task) ?? homelessRemedy(tx, task);
 }
 
 /** The id of the finding about the node for whose volumes the task waits. Its remedy covers the task. */
@@ -120,6 +125,22 @@ function volumeFindingId(volume: string): string {
 
 export function strandedFindingId(nodeId: string): string {
   return `data-node:${nodeId}`;
+}
+
+/** For a replica that waits for a node with its own copy of a volume. */
+function copyRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
+  const [node] = localVolumesOf(task)
+    .flatMap((volume) => spreadRecord(tx, volume)?.nodeIds ?? [])
+    .flatMap((id) => tx.get('node', id) ?? [])
+    .filter((one) => nodeTrouble(one) !== undefined && copiesOfTask(tx, { ...task, nodeId: one.id }).length > 0);
+  if (node === undefined || task.nodeId !== '') return undefined;
+  const [name, trouble] = [nodeName(node), nodeTrouble(node)];
+  return remedy(
+    trouble === 'drained' || trouble === 'paused'
+      ? argv`swarmctl node activate ${name}`
+      : remedy(`bring ${name} back; if it is lost, the replica starts EMPTY after`, argv`swarmctl node rm ${name}`),
+    `if its files are only a cache, give the service the label ${DATA_KEEP_LABEL}=false`,
+  );
 }
 
 /** For a member without volumes, which takes any node that is free. */

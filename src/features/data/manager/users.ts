@@ -30,20 +30,16 @@ import {
   localVolumeSources,
   pinFor,
   servicesOf,
-  staysWithData,
   storageIn,
-  unlabelledPatterns,
   type VolumeStorage,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 
 /**
- * Whether the service needs records of its volumes. A service with the label `com.swarmkit.data` does. If it exists
- * only for one run of a cron job, or to run a single command for another service, it needs them only until its tasks
- * have ended. A service without the label needs records only for the volumes that `unlabelledPatterns` names.
+ * Whether the service still needs the records that it asks for. If it exists only for one run of a cron job, or to run
+ * a single command for another service, it needs them only until its tasks have ended.
  */
 export function needsRecords(tx: ReadTransaction, service: Service): boolean {
-  if (!staysWithData(service.spec)) return unlabelledPatterns(service).length > 0;
   return isDeclared(service) || tx.find('task', by.service(service.id)).some((task) => !hasEnded(task));
 }
 

@@ -2,6 +2,8 @@ import {
   create,
   DataRecordSchema,
   isOnNode,
+  isRunnable,
+  nodeName,
   TaskState,
   type DataRecord,
   type Node,
@@ -11,13 +13,14 @@ import {
   type Task,
 } from '../../../api/index.js';
 import { argv, commandLine, type Random } from '../../../base/index.js';
+import { runOf } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
-import { asksForRecord, dataOfTask, dataRecord, recordVolume } from './data-records.js';
-import { localVolumesOf, mountsLocalVolumes, volumePatterns } from './local-volumes.js';
-import { homeOfSpread, noteCopies, spreadRecordFor, spreadRecords } from './spread-records.js';
-import { hasCopyOnEachNode, spreadVolumes } from './unlabelled-volumes.js';
+import { byLastUse, dataOfTask, putDataRecord, recordVolume, servicesOf, tasksOfVolume } from './data-records.js';
+import { localVolumesOf, mountsLocalVolumes, mountsVolume, staysWithData, volumePatterns } from './local-volumes.js';
+import { homeOfSpread, livesApart, outgrowsRecord, spreadRecordFor, spreadRecords } from './spread-records.js';
+import { allowsNode, asksForRecord, isCacheOf, isLasting, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
 /** The node on which a task has to run because its local volumes are there. */
@@ -31,6 +34,12 @@ export interface DataPlace {
 interface NodeInfo {
   readonly node: Node;
   tasks(): Iterable<Task>;
+}
+
+/** The nodes on which the slots of services have had their last tasks. */
+interface SlotHomes {
+  of(task: Task): string | undefined;
+  nodesOf(serviceId: string): ReadonlySet<string>;
 }
 
 /** The scheduler's view of the data records. It tells on which node a task must run because of its local volumes. */
@@ -48,10 +57,11 @@ export class DataPlaces {
   constructor(
     private readonly nodeOf: (id: string) => NodeInfo | undefined,
     private readonly nodes: () => readonly NodeInfo[],
+    private readonly homes: SlotHomes,
   ) {}
 
   get isEmpty(): boolean {
-    return this.#records.size === 0;
+    return this.#records.size === 0 && this.#spread.size === 0;
   }
 
   record(volume: string): DataRecord | undefined {
@@ -75,20 +85,35 @@ export class DataPlaces {
   }
 
   /**
-   * Exchanges data records and spread records as the leader would if it stored this spec. That happens when a spread
-   * service goes from one replica to several, or back. Only simulations for plans use this.
+   * Exchanges data records and spread records as the leader would if it stored this spec, as when a spread service goes
+   * from one replica to several, or back. Only simulations for plans use this.
    */
   foresee(service: Service): void {
-    for (const volume of volumePatterns(service)) {
-      const record = this.#records.get(volume);
-      if (!hasCopyOnEachNode(service, volume)) {
-        const home = homeOfSpread(this.#spread.get(volume), (id) => this.nodeOf(id)?.node);
-        if (home !== undefined) this.assume(volume, home);
-      } else if (record?.isUnlabelled === true) {
+    const before = this.#services.get(service.id);
+    this.updateService(service, false);
+    for (const record of [...this.#records.values()].filter((one) => one.isUnlabelled)) {
+      const { volume } = record;
+      if (!mountsVolume(service, volume)) continue;
+      const users = this.#usersOf(volume);
+      if (users.some(({ spec }) => staysWithData(spec))) continue;
+      const home = before !== undefined && mountsVolume(before, volume) ? undefined : this.nodeOf(record.nodeId)?.node;
+      const nodes = this.nodes().map(({ node }) => node);
+      if (isCacheOf(users, volume)) this.#records.delete(volume);
+      else if (outgrowsRecord(service, record) || (home !== undefined && livesApart(service, users, home, nodes))) {
         this.#records.delete(volume);
         this.#spread.set(volume, spreadRecordFor(record));
       }
     }
+    for (const volume of volumePatterns(service)) {
+      const home = homeOfSpread(this.#spread.get(volume), (id) => this.nodeOf(id)?.node);
+      const users = home === undefined ? [] : this.#usersOf(volume);
+      const isAlone = users.filter(isLasting).length === 1 && !users.some((user) => mayHaveCopies(user, volume));
+      if (home !== undefined && isAlone && asksForRecord(service, volume)) this.assume(volume, home);
+    }
+  }
+
+  #usersOf(volume: string): readonly Service[] {
+    return [...this.#services.values()].filter((service) => mountsVolume(service, volume));
   }
 
   /** The nodes that have their own copy of a volume of the task, with the oldest copy first. */
@@ -104,14 +129,46 @@ export class DataPlaces {
     return true;
   }
 
-  /** Where the records allow the task to run. Undefined if none of its volumes has a record. */
+  /** Where the records allow the task to run. Undefined if they allow any node. */
   of(task: Task): DataPlace | undefined {
     if (this.isEmpty) return undefined;
-    const records = localVolumesOf(task).flatMap((volume) => this.#records.get(volume) ?? []);
+    const records = localVolumesOf(task)
+      .flatMap((volume) => this.#records.get(volume) ?? [])
+      .filter((record) => !isOpen(record, this.nodeOf(record.nodeId)?.tasks() ?? []));
     const [first] = records;
-    if (first === undefined) return undefined;
+    if (first === undefined) return this.#placeAmongCopies(task);
     const obstacle = this.#obstacle(task, first, records);
     return { nodeId: obstacle === undefined ? first.nodeId : undefined, why: obstacle ?? this.#where(first) };
+  }
+
+  /**
+   * If each node has its own copy of a volume, a replica returns to the copy of its slot. A new replica takes a copy that
+   * no other has, and starts empty only if there is none.
+   */
+  #placeAmongCopies(task: Task): DataPlace | undefined {
+    const service = this.#services.get(task.serviceId);
+    if (service === undefined || task.nodeId !== '') return undefined;
+    const volume = localVolumesOf(task).find((one) => this.#spread.has(one) && staysWithVolume(service, one));
+    if (volume === undefined) return undefined;
+    const copies = this.#spread.get(volume)?.nodeIds.flatMap((id) => this.nodeOf(id) ?? []) ?? [];
+    const usersOn = (info: NodeInfo): readonly Task[] =>
+      [...info.tasks()].filter((one) => one.slot > 0n && isRunnable(one) && localVolumesOf(one).includes(volume));
+    // The copy stays in use if the other replicas on its node leave no room for this one.
+    const hasRoom = (info: NodeInfo): boolean => {
+      const limit = Number(task.spec?.placement?.maxReplicas ?? 0n);
+      const others = usersOn(info).filter(({ serviceId, slot }) => serviceId === service.id && slot !== task.slot);
+      return limit === 0 || others.length < limit;
+    };
+    const own = copies.find((info) => info.node.id === this.homes.of(task) && hasRoom(info));
+    const taken = own === undefined ? this.homes.nodesOf(service.id) : undefined;
+    const free = copies.filter(
+      (info) => taken?.has(info.node.id) === false && usersOn(info).length === 0 && allowsNode(service, info.node),
+    );
+    const node = (own ?? free.find((info) => nodeTrouble(info.node) === undefined) ?? free[0])?.node;
+    if (node === undefined) return undefined;
+    const [where, trouble] = [`its copy of volume ${volume} is on ${nodeName(node)}`, nodeTrouble(node)];
+    if (trouble === undefined) return { nodeId: node.id, why: where };
+    return { nodeId: undefined, why: `${where}, which is ${trouble}` };
   }
 
   /** Why the task cannot start even on the node that has its first volume; undefined if it can. */
@@ -166,7 +223,20 @@ export class DataPlaces {
  */
 export function claimData(tx: WriteTransaction, task: Task, nodeId: string, random: Random): boolean {
   const service = tx.get('service', task.serviceId);
-  const toRecord = localVolumesOf(task).filter((volume) => service !== undefined && asksForRecord(service, volume));
+  const toRecord = localVolumesOf(task).filter((volume) => {
+    if (service === undefined) return false;
+    // The cron job asks for its runs.
+    const asking = runOf(service) === undefined ? [service] : servicesOf(tx, [volume]);
+    return asking.some((one) => asksForRecord(one, volume));
+  });
+  for (const record of dataOfTask(tx, task).filter(({ isTentative }) => isTentative)) {
+    const tasks = tx.find('task', by.node(record.nodeId)).filter(isOnNode);
+    if (!isOpen(record, tasks)) continue;
+    // A stock leader lets tasks start unchecked.
+    const hasRun = byLastUse(tasksOfVolume(tx, record.volume)).length > 0;
+    if (hasRun) putDataRecord(tx, random, { ...record, isTentative: false });
+    else if (record.nodeId !== nodeId) putDataRecord(tx, random, { ...record, nodeId });
+  }
   // Volumes that earlier tasks have used are recorded first, on the node of those tasks. If that is another node, the
   // task is refused below, before its new volumes are recorded on this node.
   for (const volume of toRecord) recordVolume(tx, random, volume);
@@ -175,10 +245,15 @@ export function claimData(tx: WriteTransaction, task: Task, nodeId: string, rand
     record.nodeId !== nodeId || isMoving(record) || isHeld(tx, record, task);
   if (records.some(forbidsTask)) return false;
   for (const volume of toRecord) recordVolume(tx, random, volume, nodeId);
-  for (const volume of service === undefined ? [] : spreadVolumes(service)) {
-    if (dataRecord(tx, volume) === undefined) noteCopies(tx, random, volume, [nodeId]);
-  }
   return true;
+}
+
+/**
+ * Whether the volume may still go to any node, because it was never created, and no task on its node is about to. So a
+ * first task that a node has rejected, as for lack of its image, is tried elsewhere.
+ */
+function isOpen({ volume, isNew, isTentative }: DataRecord, tasksOnNode: Iterable<Task>): boolean {
+  return isTentative && isNew && ![...tasksOnNode].some((task) => localVolumesOf(task).includes(volume));
 }
 
 /**

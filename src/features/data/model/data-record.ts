@@ -41,6 +41,11 @@ export function isMoving({ movingTo, arriving, restoreId }: DataRecord): boolean
   return movingTo !== '' || arriving || restoreId !== '';
 }
 
+/** Whether no move or restore is under way, and no node has yet to clean up after one. */
+export function isAtRest(record: DataRecord): boolean {
+  return !isMoving(record) && record.copyingTo === '' && record.unsettledNodeIds.length === 0;
+}
+
 /** The node to which a move copies the volume, whether or not its tasks still run. Empty without a move. */
 export function moveTarget({ movingTo, copyingTo }: DataRecord): string {
   return movingTo || copyingTo;

@@ -12,8 +12,10 @@ import {
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
+import { runsSwarmd, stockManagers } from '../../../specs/node-programs.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, nodeTrouble } from './data-record.js';
+import { isPlainService } from './kept-volumes.js';
 import {
   isPerSlot,
   localVolumesOf,
@@ -25,7 +27,7 @@ import {
   volumePatterns,
 } from './local-volumes.js';
 import { spreadRecord } from './spread-records.js';
-import { hasCopyOnEachNode, isSpread, unlabelledPatterns } from './unlabelled-volumes.js';
+import { hasCopyOnEachNode, isSpread, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
 
 const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
 
@@ -60,28 +62,19 @@ export function putDataRecord(tx: WriteTransaction, random: Random, record: Data
 export function recordVolume(tx: WriteTransaction, random: Random, volume: string, firstNodeId?: string): void {
   if (dataRecord(tx, volume) !== undefined || isOnEachNode(tx, volume)) return;
   if (spreadRecord(tx, volume) !== undefined) return;
-  const isUnlabelled = !servicesOf(tx, [volume]).some(({ spec }) => staysWithData(spec));
-  const hasSeveralCopies = isUnlabelled && (needsCopyOnEachNode(tx, volume) || nodesUsing(tx, volume).size > 1);
-  if (hasSeveralCopies) return;
+  const users = servicesOf(tx, [volume]);
+  const isUnlabelled = !users.some(({ spec }) => staysWithData(spec));
+  if (isUnlabelled && (users.some((user) => mayHaveCopies(user, volume)) || nodesUsing(tx, volume).size > 1)) return;
   // The finished tasks of a job do not count if their node was removed. They would otherwise record a volume on that
   // node again after `swarmctl data forget`.
   const isEvidence = (task: Task): boolean =>
     task.jobIteration === undefined || tx.get('node', task.nodeId) !== undefined;
-  const nodeId = byLastUse(tasksOfVolume(tx, volume)).find(isEvidence)?.nodeId ?? firstNodeId;
+  const lastNodeId = byLastUse(tasksOfVolume(tx, volume)).find(isEvidence)?.nodeId;
+  const nodeId = lastNodeId ?? firstNodeId;
   if (nodeId === undefined) return;
-  putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled }));
-}
-
-/**
- * Whether the service wants the volume's node to be recorded. It does if it has the label `com.swarmkit.data=stay`, and
- * for the volumes that {@link unlabelledPatterns} finds.
- */
-export function asksForRecord(service: Service, volume: string): boolean {
-  return staysWithData(service.spec) || isUnlabelledVolumeOf(service, volume);
-}
-
-function isUnlabelledVolumeOf(service: Service, volume: string): boolean {
-  return unlabelledPatterns(service).some((pattern) => slotOfVolume(pattern, volume) !== undefined);
+  // Only our own nodes report that the volume exists before a task writes to it.
+  const isTentative = isUnlabelled && lastNodeId === undefined && runsSwarmd(tx.get('node', nodeId) ?? {});
+  putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled, isTentative }));
 }
 
 /**
@@ -91,6 +84,15 @@ function isUnlabelledVolumeOf(service: Service, volume: string): boolean {
 export function needsCopyOnEachNode(tx: ReadTransaction, volume: string): boolean {
   const users = servicesOf(tx, [volume]);
   return users.some((service) => hasCopyOnEachNode(service, volume)) && !users.some(({ spec }) => staysWithData(spec));
+}
+
+/** The volumes without a data record of which the task's node has its own copy, and that the task stays with. */
+export function copiesOfTask(tx: ReadTransaction, task: Task): readonly string[] {
+  const service = tx.get('service', task.serviceId);
+  if (service === undefined) return [];
+  return localVolumesOf(task).filter(
+    (volume) => spreadRecord(tx, volume)?.nodeIds.includes(task.nodeId) === true && staysWithVolume(service, volume),
+  );
 }
 
 /** The ids of the nodes that have a task which mounts the volume and is meant to run. */
@@ -131,7 +133,9 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
 /** Whether the service needs the volume to be on a single node, even if other services expect one on each node. */
 function needsRecord(service: Service, volume: string): boolean {
   const hasOnlyOptionVolumes = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
-  return hasOnlyOptionVolumes || storageIn(service, volume) === 'plain' || isUnlabelledVolumeOf(service, volume);
+  const isOfSlot = !volumePatterns(service).includes(volume);
+  const isUnlabelledSlot = isOfSlot && !staysWithData(service.spec) && staysWithVolume(service, volume);
+  return hasOnlyOptionVolumes || storageIn(service, volume) === 'plain' || isUnlabelledSlot;
 }
 
 /** The services that mount one of the volumes. */
@@ -166,7 +170,8 @@ function mayHaveRun(task: Task): boolean {
 /**
  * The id of the node that has the volumes of all tasks of the service. The leader adds a constraint for that node to
  * the spec, which is called the pin. The result is empty if the volumes have no records or are on several nodes. It is
- * also empty for global services and cron jobs, which get no pin.
+ * also empty for global services and cron jobs, which get no pin. A plain service gets one only while a stock manager
+ * could lead, because its spec should read back as it was written.
  */
 export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'>): string {
   const { mode, annotations } = service.spec ?? {};
@@ -178,7 +183,8 @@ export function pinFor(tx: ReadTransaction, service: Pick<Service, 'id' | 'spec'
     return mode.case === 'replicated' && ofSlots.length >= mode.value.replicas ? ofSlots : [];
   });
   const [nodeId = '', ...others] = new Set(records.map((record) => record.nodeId));
-  return others.length === 0 ? nodeId : '';
+  if (nodeId === '' || others.length > 0) return '';
+  return isPlainService(service.spec) && stockManagers(tx.find('node', by.all())).length === 0 ? '' : nodeId;
 }
 
 /** Whether the node is down or removed. */

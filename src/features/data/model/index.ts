@@ -24,7 +24,7 @@ export * from './seen-volumes.js';
 export * from './servers.js';
 export * from './slot-volumes.js';
 export * from './spread-records.js';
-export * from './unlabelled-volumes.js';
+export * from './staying-volumes.js';
 export * from './volume-handover.js';
 export * from './volume-owner.js';
 export * from './volume-switch.js';

@@ -18,6 +18,7 @@ import { isAnonymousName, isKeptMount, keptMountsOf, withKeptMounts } from '../.
 import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn } from './data-record.js';
+import { staysWithData } from './local-volumes.js';
 
 /**
  * Whether a service of a stack wants the anonymous volumes of its image's `VOLUME` to outlast a task. The label
@@ -29,7 +30,12 @@ export function asksToKeepFiles(annotations: Annotations | undefined): boolean {
   return (labels[DATA_KEEP_LABEL] ?? labels[DEFAULTS_LABEL]) !== undefined && !declinesToKeep(labels);
 }
 
-/** Whether a service's labels say that it does not need the files in the volumes of its image. */
+/** Whether the service is no part of a Compose project, and has not asked by a label to keep its files. */
+export function isPlainService(spec: ServiceSpec | undefined): boolean {
+  return !staysWithData(spec) && !asksToKeepFiles(spec?.annotations) && keptMountsOf(spec?.task).length === 0;
+}
+
+/** Whether a service's labels say that it does not need the files in its volumes. */
 export function declinesToKeep(labels: Readonly<Record<string, string>> | undefined): boolean {
   const value = labels?.[DATA_KEEP_LABEL];
   return value !== undefined && unlessWrong(() => parseSwitch(DATA_KEEP_LABEL, value)) === false;

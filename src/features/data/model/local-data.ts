@@ -1,13 +1,13 @@
 import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
-import { isDrainingSafely } from '../../../specs/labels.js';
+import { DATA_KEEP_LABEL, isDrainingSafely } from '../../../specs/labels.js';
 import { memberWords, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
 import { awaitedByMove } from '../../../specs/member-waits.js';
 import { memberKeyOf } from '../../../specs/members.js';
 import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { pinned, pinnedTask } from '../../../specs/data-pin.js';
-import { dataOfTask, dataRecord, nodesUsing, pinFor } from './data-records.js';
+import { copiesOfTask, dataOfTask, dataRecord, nodesUsing, pinFor } from './data-records.js';
 import { DATA_LABEL } from './labels.js';
 import {
   localVolumesOf,
@@ -61,15 +61,18 @@ export function checkOneNodePerVolume(tx: ReadTransaction, spec: ServiceSpec, ol
  */
 export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void {
   if (!isDrainingSafely(node) || isDrainingSafely(old)) return;
-  const volumes = tx
+  const tasks = tx
     .find('task', by.node(node.id))
-    .filter((task) => isWantedOnNode(task) && mayHoldUpDrain(task) && mustMove(tx, task))
-    .flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
+    .filter((task) => isWantedOnNode(task) && mayHoldUpDrain(task) && mustMove(tx, task));
+  const recorded = tasks.flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
+  const volumes = recorded.length > 0 ? recorded : tasks.flatMap((task) => copiesOfTask(tx, task));
   if (volumes.length === 0) return;
   const name = node.description?.hostname ?? node.id;
   const move =
-    obstacleOfMembers(tx, node.id, volumes) ??
-    `move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}`;
+    recorded.length === 0
+      ? `each node has its own copy, which cannot be moved. If that is a cache, add the label ${DATA_KEEP_LABEL}=false`
+      : (obstacleOfMembers(tx, node.id, volumes) ??
+        `move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}`);
   throw refusal(
     `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: ${move}, ` +
       `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,

@@ -1,6 +1,6 @@
-// If the replicas of a service are spread over nodes and all mount one name, each node has its own copy of the volume.
-// A data record would tie all replicas to one node. So for that time, a spread record takes its place. It remembers the
-// nodes with copies, which new tasks prefer, and the data record, to whose node a single replica returns.
+// If tasks on several nodes mount one name, each node has its own copy of the volume. A data record would tie them all to
+// one node. So for that time, a spread record takes its place. It remembers the nodes with copies, to which replicas
+// return, and the data record, to whose node a single replica returns.
 import {
   CopyCause,
   create,
@@ -12,8 +12,10 @@ import {
   type SpreadRecord,
 } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
+import { fellowMembers } from '../../../specs/members.js';
 import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { isPerSlot, volumePatterns } from './local-volumes.js';
+import { allowsNode, hasCopyOnEachNode, isLasting, mayHaveCopies } from './staying-volumes.js';
 
 export const SPREAD_KIND = 'com.swarmkit.data.spread';
 
@@ -44,6 +46,28 @@ export function nodesLeftByScaling({ formerCopies }: DataRecord): readonly strin
   return formerCopies
     .filter(({ departure, isDeleted }) => departure?.cause === CopyCause.SCALING && !isDeleted)
     .map(({ nodeId }) => nodeId);
+}
+
+/**
+ * Whether the service's tasks need more copies than the one that the record names. Further replicas share that copy,
+ * unless the service is spread, or they have had their own copies before.
+ */
+export function outgrowsRecord(service: Service, record: DataRecord): boolean {
+  const { volume, isUnlabelled } = record;
+  const hasLeftCopies = mayHaveCopies(service, volume) && nodesLeftByScaling(record).length > 0;
+  return isUnlabelled && (hasCopyOnEachNode(service, volume) || hasLeftCopies);
+}
+
+/**
+ * Whether a service that has not used the volume on this node is meant to have its own copy elsewhere, and not the
+ * files of the other services that mount the name. It is so if its constraints allow only other nodes, or if it is
+ * another member of their replicated group.
+ */
+export function livesApart(service: Service, others: readonly Service[], home: Node, nodes: readonly Node[]): boolean {
+  const lasting = others.filter((other) => other.id !== service.id && isLasting(other));
+  if (!isLasting(service) || lasting.length === 0) return false;
+  if (fellowMembers(service, lasting).length > 0) return true;
+  return !allowsNode(service, home) && nodes.some((node) => allowsNode(service, node));
 }
 
 /** Notes that these nodes have a copy of the volume. */

@@ -18,8 +18,9 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { dataRecord } from './data-records.js';
 import { databaseIn } from './database-mounts.js';
 import { cleanPath, databaseOf } from './databases.js';
-import { slotOfVolume, staysWithData, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
+import { slotOfVolume, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
 import { sharesData } from './servers.js';
+import { asksForRecord } from './staying-volumes.js';
 import { usersOfVolume, type VolumeUsers } from './volume-users.js';
 
 const RENAME_GUIDE = 'docs/deploy/volumes.md#rename-a-service-or-a-stack';
@@ -101,7 +102,7 @@ export function ownerOf(volume: string, record: DataRecord | undefined, users: V
   const services = users.declaring(volume);
   // A volume without a record has an owner only if it is about to get a record. Otherwise each node has its own volume
   // of this name.
-  if (record === undefined && !services.some(({ spec }) => staysWithData(spec))) return undefined;
+  if (record === undefined && !services.some((service) => asksForRecord(service, volume))) return undefined;
   const [first] = services
     .filter((service) => ownPaths(service, volume).length > 0)
     .map((service) => ({ stack: stackOf(service.spec) ?? '', sinceMs: createdMs(service) }))

@@ -36,10 +36,6 @@ export interface ExplainDeps {
       readonly slots: readonly PlannedSlot[];
     },
   ) => { readonly obstacles: string[]; readonly risks: string[] };
-  /** Further warnings, for which the nodes have to be asked. */
-  readonly risksOnNodes?:
-    | ((change: ReturnType<ExplainDeps['review']>, signal: AbortSignal) => Promise<readonly string[]>)
-    | undefined;
   /** Whether those checks need to know where the new tasks would go. */
   readonly needsForecast: (before: Service | undefined, after: Service) => boolean;
   readonly mover: Mover;

@@ -75,12 +75,11 @@ export class ExplainServer {
   }
 
   async #check(desired: DesiredService, signal: AbortSignal, known?: PlanServiceResponse) {
-    const { store, review, check, needsForecast, risksOnNodes } = this.#deps;
+    const { store, review, check, needsForecast } = this.#deps;
     const { before, after } = store.view((tx) => review(tx, desired));
     const plan = known ?? (needsForecast(before, after) ? await this.plan(desired, signal) : undefined);
     const request = { before, after, requested: desired.spec, rollback: desired.rollback, slots: plan?.slots ?? [] };
-    const verdict = store.view((tx) => check(tx, request));
-    return { ...verdict, risks: [...verdict.risks, ...((await risksOnNodes?.({ before, after }, signal)) ?? [])] };
+    return store.view((tx) => check(tx, request));
   }
 
   /** Compares in constant time, so that the duration reveals only the length of the data. */

@@ -25,7 +25,7 @@ export async function volumesToDrain(
 ): Promise<NodeVolumes & { readonly previews: DrainedPreviews }> {
   if (isLeaderStock((await connection.control.listNodes({}, connection.call)).nodes))
     return { ...(await volumesOn(connection, node)), previews: { names: [], volumes: [] } };
-  const [{ recorded, unrecorded, spread }, previews, { tasks }] = await Promise.all([
+  const [{ recorded }, previews, { tasks }] = await Promise.all([
     volumesOn(connection, node),
     readPreviews(connection),
     connection.control.listTasks({ filters: { nodeIds: [node.id] } }, connection.call),
@@ -35,8 +35,6 @@ export async function volumesToDrain(
   return {
     node,
     recorded: recorded.filter((volume) => !staying.includes(volume)),
-    unrecorded: unrecorded.filter((volume) => !previews.has(prefixOf(volume) ?? '')),
-    spread,
     previews: {
       names: [...new Set([...previewsAmong(tasks), ...staying.map(ownerOf)])].sort(),
       volumes: staying.map(({ name }) => name),

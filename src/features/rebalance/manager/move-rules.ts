@@ -20,7 +20,7 @@ import { MOVE_LABEL, MOVE_REASON_LABEL, movedFrom } from '../../../specs/labels.
 import { declaredGroupOf } from '../../../specs/members.js';
 import { updateWait } from '../../../specs/waits.js';
 import { isHeld } from '../../automation/model/index.js';
-import { staysWithData, unlabelledPatterns } from '../../data/model/index.js';
+import { staysWithData } from '../../data/model/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
 import { REBALANCE_LABEL, MOVE_ORDER_LABEL, whyTasksWait } from '../model/index.js';
 
@@ -61,8 +61,7 @@ export function isStartFirst(service: Service): boolean {
 /** Why tasks of the service cannot be moved now; undefined when they can. */
 export function immovableReason(service: Service): string | undefined {
   if (service.spec?.mode.case !== 'replicated') return 'only tasks of replicated services can be moved';
-  const hasRecords = staysWithData(service.spec) || unlabelledPatterns(service).length > 0;
-  if (hasRecords || keptMountsOf(service.spec.task).length > 0)
+  if (staysWithData(service.spec) || keptMountsOf(service.spec.task).length > 0)
     return 'its tasks stay with their data: see swarmctl data move';
   return whyTasksWait(service);
 }

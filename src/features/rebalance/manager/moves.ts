@@ -21,7 +21,7 @@ import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
 import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { dataOfTask } from '../../data/model/index.js';
+import { copiesOfTask, dataOfTask } from '../../data/model/index.js';
 import { withPortWait } from '../../proxy/model/port-wait.js';
 import {
   replacementOf,
@@ -125,7 +125,7 @@ export class Moves {
   /** Whether the task could be moved now. */
   isMovable(tx: ReadTransaction, task: Task, service: Service): boolean {
     if (!isLive(task) || this.#leaving.has(task.id) || this.#replacements.has(task.id)) return false;
-    if (dataOfTask(tx, task).length > 0) return false;
+    if (dataOfTask(tx, task).length > 0 || copiesOfTask(tx, task).length > 0) return false;
     if (waitsForOthers(tx, task)) return false;
     return updateWait(service) !== undefined || !this.#check.isDirty(service, task, tx.get('node', task.nodeId));
   }
