@@ -2,14 +2,18 @@ import { Code, isSwarmError, isUnspecifiedHost, refusal, splitHostPort, SwarmErr
 import { parseUnlockKey } from '../ca/index.js';
 import { isEngineInSwarm } from '../daemon/engine-swarm.js';
 import { withListenFlag } from '../daemon/flag-error.js';
-import { ENGINE_NODE_DIRECTORY } from '../daemon/local-node.js';
+import { ENGINE_NODE_DIRECTORY, type CurrentNode } from '../daemon/local-node.js';
 import type { DaemonSettings } from '../daemon/settings.js';
 import type { World } from '../daemon/world.js';
 import type { SavedStart } from '../engine-api/cluster/state-file.js';
 import { ApiError, StateFile, type LocalNode } from '../engine-api/index.js';
 import { DockerClient } from '../platform/index.js';
-import { addressesOf, freePort } from './addresses.js';
+import { addressesOf, freePort, savedAddresses, type Addresses } from './addresses.js';
 import { controlSocketOf } from './options.js';
+import { FormingMark } from './peers/forming-mark.js';
+import { Peer } from './peers/peer.js';
+import type { Seat } from './peers/seat.js';
+import { resumeNode } from './resume-node.js';
 import type { NodeOptions } from './types.js';
 
 export interface Start {
@@ -17,43 +21,49 @@ export interface Start {
   readonly settings: DaemonSettings;
   readonly world: World;
   readonly local: LocalNode;
+  readonly current: CurrentNode;
+  /** Set with the option `peers`. */
+  readonly seat: Seat | undefined;
 }
 
-/** Resumes the node in the state directory. If there is none, it joins a swarm or creates one. */
+/** Resumes the node in the state directory. If there is none, or it was removed, it joins a swarm or creates one. */
 export async function enterSwarm(start: Start, signal: AbortSignal): Promise<void> {
-  const file = new StateFile(`${start.settings.stateDir}/${ENGINE_NODE_DIRECTORY}`, start.world.deps);
+  const { options, settings, world, local, current, seat } = start;
+  const directory = `${settings.stateDir}/${ENGINE_NODE_DIRECTORY}`;
+  const file = new StateFile(directory, world.deps);
   const saved = await file.load();
-  if (saved === undefined) {
-    await checkNewNode(start, signal);
-    return startNewNode(start, signal);
-  }
-  const moved = await withGivenAddresses(saved, start.options);
-  if (moved !== saved) await file.save(moved);
-  return resume(start, signal);
-}
-
-async function resume({ options, local }: Start, signal: AbortSignal): Promise<void> {
+  if (saved === undefined) await checkNewNode(start, signal);
+  else await saveGivenAddresses(saved, file, start);
   const { unlockKey, forceNewCluster = false } = options;
-  await local.resume(signal, {
-    forceNewCluster,
-    ...(unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) }),
-  });
-  const { state, error } = local.status();
-  if (state === 'error') throw refusal(error);
-  if (state !== 'locked') return;
-  const problem = unlockKey === undefined ? 'is missing, and this manager is locked' : 'does not unlock this manager';
-  throw refusal(`unlockKey ${problem}: on another manager, swarmctl cluster unlock-key prints it`);
+  const resumption = { forceNewCluster, ...(unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) }) };
+  if (seat !== undefined) {
+    const create = () => startNewNode(start, seat.addresses, signal);
+    const deps = { ...world.deps, local, current, create, ask: seat.ask };
+    const peer = await Peer.open({ ...seat, directory, resumption }, deps);
+    seat.answerWith((question) => peer.answer(question, signal));
+    return peer.enter(signal);
+  }
+  await new FormingMark(directory, world.deps).clear();
+  if (saved !== undefined) {
+    if ((await resumeNode(start, resumption, signal)) === 'resumed') return;
+    if (options.join === undefined) throw refusal('this node was removed from its swarm: pass join to join one again');
+    await local.leave(true);
+  }
+  return startNewNode(start, await addressesOf(options, (host) => freePort(host, world.deps.random)), signal);
 }
 
 /** A node keeps its addresses, unless the options name others. */
-async function withGivenAddresses(saved: SavedStart, options: NodeOptions): Promise<SavedStart> {
+async function saveGivenAddresses(saved: SavedStart, file: StateFile, { options, seat }: Start): Promise<void> {
+  const isAdvertised = seat !== undefined || options.advertise !== undefined;
+  if (!isAdvertised && options.listen === undefined) return;
   const before = splitHostPort(saved.listenAddr);
-  const isGiven = options.listen !== undefined || options.advertise !== undefined;
-  const given = await addressesOf(options, async () => before.port);
-  const keepsAdvertised = options.advertise === undefined || given.advertiseAddr === saved.advertiseAddr;
-  if (!isGiven || (given.listenAddr === saved.listenAddr && keepsAdvertised)) return saved;
+  const given = savedAddresses(seat?.addresses ?? (await addressesOf(options, async () => before.port)));
+  const dataPathAddr = given.dataPathAddr || (given.advertiseAddr === saved.advertiseAddr ? saved.dataPathAddr : '');
+  const keepsAdvertised = given.advertiseAddr === saved.advertiseAddr && dataPathAddr === saved.dataPathAddr;
+  if (given.listenAddr === saved.listenAddr && (keepsAdvertised || !isAdvertised)) return;
   const { host } = splitHostPort(given.listenAddr);
-  return { ...saved, ...given, advertiseInterface: undefined, localAddr: isUnspecifiedHost(host) ? '' : host };
+  const localAddr = isUnspecifiedHost(host) ? '' : host;
+  await file.save({ ...saved, ...given, dataPathAddr, localAddr, advertiseInterface: undefined });
 }
 
 async function checkNewNode({ options, settings, world }: Start, signal: AbortSignal): Promise<void> {
@@ -68,9 +78,8 @@ async function checkNewNode({ options, settings, world }: Start, signal: AbortSi
   }
 }
 
-async function startNewNode({ options, world, local }: Start, signal: AbortSignal): Promise<void> {
-  const addresses = await addressesOf(options, (host) => freePort(host, world.deps.random));
-  const common = { ...addresses, dataPathAddr: '', availability: '' };
+async function startNewNode({ options, local }: Start, addresses: Addresses, signal: AbortSignal): Promise<void> {
+  const common = { ...addresses, availability: '' };
   const { join } = options;
   try {
     if (join !== undefined) await local.join({ ...common, remoteAddrs: [join.address], joinToken: join.token }, signal);

@@ -12,6 +12,9 @@ import type { NodeOptions } from './types.js';
 
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
 
+/** Whoever listens at a peer's address can test guesses of the secret. */
+const SECRET_LENGTH_MIN = 16;
+
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error'] as const;
 
 type Rule = readonly [allowed: string, isAllowed: (value: unknown) => boolean];
@@ -25,8 +28,13 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
     (value) => value === 'process' || value === 'docker' || isObject(value),
   ],
   join: ['{ address, token }, as invite() of a manager returns it', isObject],
+  peers: ["a list of different addresses, such as ['a.example.org:2377', '10.0.0.2:2377']", arePeers],
+  secret: [
+    `a random text of at least ${SECRET_LENGTH_MIN} characters, as from openssl rand -hex 16`,
+    (value) => isText(value) && value.length >= SECRET_LENGTH_MIN,
+  ],
   listen: ['IP:port, such as 0.0.0.0:2377', (value) => isIP(hostIn(value) ?? '') !== 0],
-  advertise: ['an IP address that other nodes can reach, with or without a port', isAdvertisable],
+  advertise: ['an IP address or a DNS name that other nodes can reach, with or without a port', isAdvertisable],
   encrypt: ['true or false', (value) => typeof value === 'boolean'],
   hostname: ['a text that is not empty', isText],
   labels: [`an object of texts, whose keys have no "=" and do not begin with ${ABILITY_LABEL_PREFIX}`, areLabels],
@@ -44,7 +52,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
 
 /** JavaScript checks no types, and a mistyped `join` would create a second swarm. No error quotes a value: it may be secret. */
 export function checkNodeOptions(options: NodeOptions): void {
-  const problem = shapeProblem(options) ?? combinationProblem(options);
+  const problem = shapeProblem(options) ?? peersProblem(options) ?? combinationProblem(options);
   if (problem !== undefined) throw new ClientError('refused', `startNode: ${problem}`);
   checkSocketPath(controlSocketOf(options), 'controlSocket');
   if (options.dockerSocket !== undefined) checkSocketPath(resolve(options.dockerSocket), 'dockerSocket');
@@ -96,6 +104,14 @@ function shapeProblem(given: unknown): string | undefined {
   return isObject(executor) ? executorProblem(executor) : undefined;
 }
 
+function peersProblem({ peers, secret, join, advertise, listen }: NodeOptions): string | undefined {
+  if (peers === undefined) return secret === undefined ? undefined : 'secret is only for peers: list their addresses';
+  if (secret === undefined) return 'peers need a secret, the same in each process';
+  if (join !== undefined) return 'join and peers exclude each other: peers find their swarm by themselves';
+  if (listen !== undefined && splitHostPort(listen).port === 0) return 'listen needs a port above 0 with peers';
+  return advertise === undefined || peers.includes(advertise) ? undefined : 'advertise must be one of peers';
+}
+
 function combinationProblem(options: NodeOptions): string | undefined {
   const { engineAddr, executor, dockerSocket } = options;
   if (engineAddr !== undefined && executor !== 'docker') return "engineAddr is only for the executor 'docker'";
@@ -118,8 +134,16 @@ function areLabels(value: unknown): boolean {
 }
 
 function isAdvertisable(value: unknown): boolean {
-  const host = isText(value) && isIP(value) !== 0 ? value : (hostIn(value) ?? '');
-  return isIP(host) !== 0 && !isUnspecifiedHost(host);
+  return isText(value) && isHost(hostIn(value) ?? value);
+}
+
+function arePeers(value: unknown): boolean {
+  const isPeer = (one: unknown): boolean => isText(one) && isHost(hostIn(one) ?? '') && splitHostPort(one).port > 0;
+  return Array.isArray(value) && value.length > 0 && value.every(isPeer) && new Set(value).size === value.length;
+}
+
+function isHost(text: string): boolean {
+  return isIP(text) === 0 ? /^[\w.-]*[a-z][\w.-]*$/i.test(text) : !isUnspecifiedHost(text);
 }
 
 /** The host of `host:port`; undefined for anything else. */

@@ -13,6 +13,7 @@ import { ClientError, inProcessExecutor, startNode, type EmbeddedNode, type Node
 
 const PATIENTLY = { timeout: 60_000 };
 const TOKEN = `SWMTKN-1-${'0'.repeat(50)}-${'0'.repeat(25)}`;
+const SECRET = '0123456789abcdef';
 
 const root = mkdtempSync(`${tmpdir()}/embed-`);
 afterAll(() => rmSync(root, { recursive: true }));
@@ -83,6 +84,41 @@ describe('an embedded node', () => {
 
     await using moved = await start({ stateDir, listen: '127.0.0.1:0', advertise: '127.0.0.1:1' });
     expect(moved.invite().address).toBe('127.0.0.1:1');
+  });
+
+  it('leaves its swarm as a worker, or as a manager that the others can do without', async () => {
+    const stateDir = newDirectory();
+    const first = await start({ stateDir });
+    await expect(first.leave()).rejects.toThrow("the swarm's state would be erased with its last manager");
+    await first.client.configs.create({ name: 'kept', data: 'x' });
+    await using second = await start({ join: first.invite('manager') });
+    await (await start({ join: first.invite() })).leave();
+    await first.leave();
+    expect([first.status.state, readdirSync(`${stateDir}/swarm`)]).toEqual(['inactive', []]);
+    expect(await second.client.nodes.list({ role: 'manager' })).toMatchObject([{ id: second.id }]);
+    await second.client.configs.remove('kept');
+    await second.leave({ force: true });
+    expect(second.status.state).toBe('inactive');
+  });
+
+  it('tells its program that it was removed, and joins again at the next start with join', async () => {
+    const stateDir = newDirectory();
+    await using manager = await start();
+    const worker = await start({ stateDir, join: manager.invite() });
+    const { id } = worker;
+    await manager.client.nodes.remove(id, { force: true });
+    expect((await worker.failed).message).toMatch(/^this node was removed from its swarm: start it with join/);
+    await worker.close();
+    expect(await refusalOf({ stateDir })).toMatch(/^this node was removed from its swarm: pass join/);
+    await using again = await start({ stateDir, join: manager.invite() });
+    expect([again.status.state, again.id === id]).toEqual(['active', false]);
+  });
+
+  it('is reached at the name that it advertises', async () => {
+    await using manager = await start({ advertise: 'localhost' });
+    await using other = await start({ advertise: 'localhost', join: manager.invite('manager') });
+    const addresses = (await other.client.nodes.list()).map(({ managerStatus }) => managerStatus?.addr);
+    expect(addresses).toEqual([expect.stringMatching(/^localhost:\d+$/), expect.stringMatching(/^localhost:\d+$/)]);
   });
 
   it('serves swarmctl and, if asked, the docker command', async () => {
@@ -172,20 +208,29 @@ describe('an embedded node', () => {
     [{ executor: () => ({}) }, 'executor is a function: call it'],
     [{ join: 'a:1' }, 'join must be { address, token }'],
     [{ join: { address: 'a', token: TOKEN } }, "join.address must be a manager's host:port"],
-    [{ join: { address: 'a:1', token: 'secret' } }, 'join.token must be SWMTKN-1-…'],
+    [{ join: { address: 'a:1', token: 'hidden' } }, 'join.token must be SWMTKN-1-…'],
     [{ listen: 2377 }, 'listen must be IP:port'],
     [{ advertise: '0.0.0.0' }, 'advertise must be an IP address'],
+    [{ advertise: 'a b' }, 'advertise must be an IP address or a DNS name'],
+    [{ peers: ['a:1', 'a:1'], secret: SECRET }, 'peers must be a list of different addresses'],
+    [{ peers: ['a'], secret: SECRET }, 'peers must be a list of different addresses'],
+    [{ peers: ['a:1'], secret: SECRET, join: { address: 'a:1', token: TOKEN } }, 'join and peers exclude each other'],
+    [{ peers: ['a:1'], secret: SECRET, advertise: 'b:1' }, 'advertise must be one of peers'],
+    [{ peers: ['a:1'], secret: SECRET, listen: '0.0.0.0:0' }, 'listen needs a port above 0'],
+    [{ peers: ['a:1'] }, 'peers need a secret'],
+    [{ peers: ['a:1'], secret: 'hidden' }, 'secret must be a random text of at least 16 characters'],
+    [{ secret: SECRET }, 'secret is only for peers'],
     [{ labels: { rack: 1 } }, 'labels must be an object of texts'],
     [{ controlSocket: `/${'s'.repeat(107)}` }, 'choose another with controlSocket'],
     [{ dockerSocket: 'unix:///docker.sock' }, 'dockerSocket must be a path'],
     [{ dockerSocket: 'same', controlSocket: './same' }, 'dockerSocket and controlSocket must be different'],
     [{ engineAddr: 'unix:///engine.sock' }, "engineAddr is only for the executor 'docker'"],
-    [{ unlockKey: 'secret' }, 'unlockKey must be SWMKEY-1-…'],
+    [{ unlockKey: 'hidden' }, 'unlockKey must be SWMKEY-1-…'],
     [{ logger: { info() {} } }, 'logger must be an object with the functions'],
   ])('refuses %j by name, before it writes anything', async (options, text) => {
     const stateDir = newDirectory();
     const message = await refusalOf({ stateDir, ...options });
     expect(message).toContain(text);
-    expect([message.includes('secret'), readdirSync(stateDir)]).toEqual([false, []]);
+    expect([message.includes('hidden'), readdirSync(stateDir)]).toEqual([false, []]);
   });
 });

@@ -9,31 +9,28 @@ import {
   joinHostPort,
   LinkedController,
   makeDurableDirectory,
-  NEVER,
   orAborted,
   splitHostPort,
   SwarmError,
   toSwarmError,
 } from '../base/index.js';
-import { ClientError } from '../client/types.js';
+import { ClientError, type Client } from '../client/types.js';
 import { engineTls } from '../daemon/engine-access.js';
 import { createLocalNode, type CurrentNode } from '../daemon/local-node.js';
 import { createWorld } from '../daemon/world.js';
-import { NodeDisk } from '../platform/index.js';
+import { NodeDisk, SystemClock } from '../platform/index.js';
 import { customExecutor } from './custom-executor.js';
 import { enterSwarm, type Start } from './enter-swarm.js';
+import { leaveSwarm } from './leave.js';
 import { loggerOn } from './logger.js';
 import { checkNodeOptions, controlSocketOf, settingsOf } from './options.js';
 import { ownClient } from './own-client.js';
 import { noManager, ownManagerChannel } from './own-manager.js';
+import { takeSeat } from './peers/seat.js';
 import type { EmbeddedNode, Invitation, NodeOptions } from './types.js';
 
 /** Only the owner may read a node's state. */
 const DIRECTORY_MODE = 0o700;
-
-interface Parts extends Start {
-  readonly current: CurrentNode;
-}
 
 export async function start(options: NodeOptions): Promise<EmbeddedNode> {
   try {
@@ -49,44 +46,74 @@ export async function start(options: NodeOptions): Promise<EmbeddedNode> {
 }
 
 async function startChecked(options: NodeOptions): Promise<EmbeddedNode> {
-  const life = new LinkedController(options.signal ?? NEVER);
-  const entered = Promise.withResolvers<Parts>();
+  const life = new LinkedController();
+  const entered = Promise.withResolvers<Start>();
+  const failed = Promise.withResolvers<ClientError>();
+  let client: Client | undefined;
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> =>
+    (closing ??= (async () => {
+      // The client needs the manager to give up its leases.
+      await client?.close();
+      life.abort(closed());
+      await ended;
+    })());
+  const onAbort = (): void => void close();
+  options.signal?.addEventListener('abort', onAbort, { once: true });
   const ended = run(options, entered.resolve, life.signal)
     .catch((error: unknown) => {
       entered.reject(error);
-      if (!life.signal.aborted) loggerOn(options.logger).error({ error: errorText(error) }, 'the node has ended');
+      if (life.signal.aborted) return;
+      loggerOn(options.logger).error({ error: errorText(error) }, 'the node has ended');
+      failed.resolve(publicError(error));
     })
     .finally(() => {
       life.abort(closed());
-      life[Symbol.dispose]();
+      options.signal?.removeEventListener('abort', onAbort);
     });
-  const close = (): Promise<void> => {
-    life.abort(closed());
-    return ended;
+  const parts = await entered.promise;
+  onFailure(parts, failed.resolve);
+  const node = embeddedNode(parts, { close, failed: failed.promise }, life.signal);
+  client = node.client;
+  return node;
+}
+
+/** Reports each error of the node, for as long as that exists. */
+function onFailure({ local, current }: Start, report: (error: ClientError) => void): void {
+  const check = (): void => {
+    const { state, error } = local.status();
+    if (state !== 'error' && state !== 'locked') return;
+    const removal = 'this node was removed from its swarm: start it with join or peers to join again, or call leave';
+    report(new ClientError('refused', current.node?.isRemoved === true ? removal : error));
   };
-  return embeddedNode(await entered.promise, close, life.signal);
+  local.subscribe(check);
+  check();
 }
 
 /** Runs the node until the signal aborts, and rejects once all of it has ended. */
-async function run(options: NodeOptions, onEntered: (parts: Parts) => void, signal: AbortSignal): Promise<void> {
+async function run(options: NodeOptions, onEntered: (parts: Start) => void, signal: AbortSignal): Promise<void> {
   const settings = settingsOf(options);
   const disk = new NodeDisk();
   await using _lock = await lockState(settings.stateDir, disk);
   const { executor } = options;
   const hasRemoteEngine = settings.engineAddr.startsWith('tcp://');
-  const world = await createWorld(settings, {
-    log: loggerOn(options.logger),
-    declineEncryption: 'pass encrypt: false',
-    engineTls: hasRemoteEngine ? await engineTls({}, { disk, environment: process.env }) : undefined,
-    createExecutor: typeof executor === 'object' ? customExecutor(executor) : undefined,
-  });
-  const current: CurrentNode = { node: undefined };
-  const local = createLocalNode(settings, controlSocketOf(options), world, current);
-  const parts = { options, settings, world, local, current };
+  const log = loggerOn(options.logger);
   // The components know a stop by its reason, so they do not get the caller's.
   const running = new AbortController();
   const stop = (): void => running.abort(canceled('the node'));
   void aborted(signal).then(stop);
+  await using seat = await takeSeat(options, { disk, clock: new SystemClock(), log }, running.signal);
+  const own = await createWorld(settings, {
+    log,
+    declineEncryption: 'pass encrypt: false',
+    engineTls: hasRemoteEngine ? await engineTls({}, { disk, environment: process.env }) : undefined,
+    createExecutor: typeof executor === 'object' ? customExecutor(executor) : undefined,
+  });
+  const network = seat === undefined ? own.deps.network : { ...own.deps.network, listen: seat.listen };
+  const world = { ...own, deps: { ...own.deps, network } };
+  const current: CurrentNode = { node: undefined };
+  const local = createLocalNode(settings, controlSocketOf(options), world, current);
+  const parts = { options, settings, world, local, current, seat };
   let entering: Promise<void> | undefined;
   const startNode = async (): Promise<void> => {
     entering = enterSwarm(parts, running.signal);
@@ -116,7 +143,7 @@ async function lockState(stateDir: string, disk: NodeDisk): Promise<AsyncDisposa
 }
 
 async function serveDocker(
-  parts: Parts,
+  parts: Start,
   path: string,
   startNode: () => Promise<void>,
   signal: AbortSignal,
@@ -128,12 +155,17 @@ async function serveDocker(
   await runEngine(settings, { url, urlName: 'dockerSocket', node, current, startNode }, world, signal);
 }
 
-function embeddedNode(parts: Parts, close: () => Promise<void>, life: AbortSignal): EmbeddedNode {
+function embeddedNode(
+  parts: Start,
+  { close, failed }: Pick<EmbeddedNode, 'close' | 'failed'>,
+  life: AbortSignal,
+): EmbeddedNode {
   const { options, world, local, current } = parts;
   const { clock, log } = world.deps;
   const controlSocket = controlSocketOf(options);
   const channel = ownManagerChannel(() => current.node);
   const onNote = (text: string): void => log.info({ text }, 'a note of the client');
+  const client = ownClient(channel, { clock, signal: life, socket: controlSocket, onNote });
   return {
     get id() {
       return current.node?.view().nodeId ?? '';
@@ -145,15 +177,20 @@ function embeddedNode(parts: Parts, close: () => Promise<void>, life: AbortSigna
       const { state, error } = local.status();
       return { state, error };
     },
+    failed,
     controlSocket,
-    client: ownClient(channel, { clock, signal: life, socket: controlSocket, onNote }),
+    client,
     invite: (role = 'worker') => invitation(parts, role),
     close,
+    leave: ({ force = false } = {}) =>
+      leaveSwarm({ local, current, clock, client, close }, force, life).catch((error: unknown) => {
+        throw publicError(error);
+      }),
     [Symbol.asyncDispose]: close,
   };
 }
 
-function invitation({ local, current: { node } }: Parts, role: unknown): Invitation {
+function invitation({ local, current: { node } }: Start, role: unknown): Invitation {
   if (role !== 'worker' && role !== 'manager')
     throw new ClientError('refused', "invite: role must be 'worker' or 'manager'");
   const token = node?.cluster()?.rootCa?.joinTokens?.[role];

@@ -1,6 +1,6 @@
 // The node as `swarmkit-ts/node` promises it. Later releases may add fields, and members of unions. Texts may change.
 import type { Executor } from '../agent/custom/types.js';
-import type { Client } from '../client/types.js';
+import type { Client, ClientError } from '../client/types.js';
 
 /** How `startNode` starts a node. */
 export interface NodeOptions {
@@ -8,14 +8,35 @@ export interface NodeOptions {
   readonly stateDir: string;
   /** What runs the tasks: your own executor, processes of this machine, or a Docker Engine. Default: `process`. */
   readonly executor?: Executor | 'process' | 'docker' | undefined;
-  /** The swarm that a new node joins. Without it, a new node creates a swarm. A node that resumes ignores it. */
+  /**
+   * The swarm that a new node joins. Without it or `peers`, a new node creates a swarm. A node that resumes ignores it,
+   * unless it was removed from its swarm.
+   */
   readonly join?: Invitation | undefined;
   /**
+   * The `host:port` of each manager, this one included. Processes with the same list and `secret` form one swarm. A
+   * host is an IP address or a DNS name. Each process takes the entry of its machine, and the first free one of several.
+   *
+   * The very first start waits for all peers, because a silent one may have the swarm already. Later a majority is
+   * enough. A peer with an empty `stateDir` replaces the manager that had its address. To add peers, start them with
+   * the longer list.
+   */
+  readonly peers?: readonly string[] | undefined;
+  /**
+   * Whoever knows it can become a manager among `peers`. It needs 16 characters, and must be random, as from
+   * `openssl rand -hex 16`. It is never sent: peers prove it to each other with TLS 1.3 and a pre-shared key.
+   */
+  readonly secret?: string | undefined;
+  /**
    * Where the node listens for other nodes while it is a manager, as `IP:port`. Port 0 picks a free one, which the node
-   * keeps. Default: `127.0.0.1:0`, or `0.0.0.0:0` with `advertise` or a swarm on another machine.
+   * keeps. Default: the advertised address, or all interfaces if this machine does not have that. Without one it is
+   * `127.0.0.1:0`, or `0.0.0.0:0` for a swarm on another machine.
    */
   readonly listen?: string | undefined;
-  /** The IP address at which other nodes reach this one, with or without a port. Default: this machine's own. */
+  /**
+   * The IP address or DNS name at which other nodes reach this one, with or without a port. With `peers` it is one of
+   * them, and only needed behind NAT. Default: this machine's own.
+   */
   readonly advertise?: string | undefined;
   /** Whether a new swarm encrypts the traffic of containers. Default: if the node has a public address. */
   readonly encrypt?: boolean | undefined;
@@ -63,6 +84,11 @@ export interface EmbeddedNode extends AsyncDisposable {
    * unless it was removed from the swarm.
    */
   readonly status: { readonly state: 'pending' | 'active' | 'locked' | 'error' | 'inactive'; readonly error: string };
+  /**
+   * Resolves with the reason when the node first fails: it was removed from its swarm, its log is damaged, or an error
+   * has ended it. It never rejects. A lost majority is no failure, and `close` leaves it pending.
+   */
+  readonly failed: Promise<ClientError>;
   /** The path for `swarmctl --socket` and `connect`. Only a manager listens there. */
   readonly controlSocket: string;
   /** Speaks to the swarm through this node, within the process. Its calls are refused while the node is a worker. */
@@ -71,4 +97,10 @@ export interface EmbeddedNode extends AsyncDisposable {
   invite(role?: 'manager' | 'worker'): Invitation;
   /** Stops the node. It stays a member of its swarm, and can resume from its directory. */
   close(): Promise<void>;
+  /**
+   * Takes the node out of its swarm, ends its tasks, erases its state, and closes it. A manager is demoted first. The
+   * swarm lists the node as down until `nodes.remove`.
+   * @throws ClientError for the last manager, or one without which the others have no majority, unless `force` is set.
+   */
+  leave(options?: { readonly force?: boolean | undefined }): Promise<void>;
 }

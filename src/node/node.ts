@@ -113,6 +113,7 @@ export class Node implements SwarmNode {
   #life: Life | undefined;
   #security: SecurityConfig | undefined;
   #agentReady = false;
+  #isRemoved = false;
   #supervisor: ManagerSupervisor | undefined;
   readonly #trustedRoot: TrustedRoot;
 
@@ -133,6 +134,11 @@ export class Node implements SwarmNode {
 
   get ready(): Promise<void> {
     return this.#ready.promise;
+  }
+
+  /** Whether a manager has said that this node was removed from its swarm. It stays set after the node has ended. */
+  get isRemoved(): boolean {
+    return this.#isRemoved;
   }
 
   view(): NodeView {
@@ -346,6 +352,7 @@ export class Node implements SwarmNode {
   #clear(life: Life): Promise<void> {
     if (life.removal === undefined) {
       life.removal = nodeRemoved().message;
+      this.#isRemoved = true;
       this.#deps.log.error(
         { error: life.removal },
         'this node was removed: stopping its tasks and leaving the networks',

@@ -18,7 +18,12 @@ import {
 import type { SavedStart } from './state-file.js';
 import { TEXTS } from './texts.js';
 
-export interface InitRequest {
+interface NamedRequest {
+  /** Our addition: `name:port`, which other nodes dial in place of the advertised address. */
+  readonly advertiseName?: string | undefined;
+}
+
+export interface InitRequest extends NamedRequest {
   /** Name in the spec. Must be empty or "default". */
   readonly name: string;
   readonly listenAddr: string;
@@ -36,7 +41,7 @@ export interface InitRequest {
   readonly subnetSize: number;
 }
 
-export interface JoinRequest {
+export interface JoinRequest extends NamedRequest {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
@@ -70,8 +75,8 @@ export function resolveInit(request: InitRequest, host: StartHost): SavedStart {
     localAddr,
     remoteAddr: '',
     listenAddr: joinHostPort(listen.host, listen.port),
-    advertiseAddr: joinHostPort(advertise.host, advertise.port),
-    advertiseInterface: interfaceWith(advertise.host, interfaces),
+    advertiseAddr: request.advertiseName ?? joinHostPort(advertise.host, advertise.port),
+    advertiseInterface: request.advertiseName === undefined ? interfaceWith(advertise.host, interfaces) : undefined,
     dataPathAddr,
     defaultAddressPool: (request.defaultAddressPool ?? []).map((pool) => pool.trim()),
     subnetSize: request.subnetSize,
@@ -87,7 +92,7 @@ export async function resolveJoin(request: JoinRequest, host: StartHost): Promis
   if (remoteAddr === undefined) throw new ApiError('invalid-parameter', TEXTS.remoteNeeded);
   const interfaces = host.interfaces();
   const listen = resolveListenAddress(listenAddr, interfaces);
-  const advertiseAddr = advertiseForJoin(request.advertiseAddr, listen.port, host);
+  const advertiseAddr = request.advertiseName ?? advertiseForJoin(request.advertiseAddr, listen.port, host);
   return {
     localAddr: await localAddressForJoin(listen.host, remoteAddr, host),
     remoteAddr,

@@ -1,6 +1,12 @@
 import { chmodSync } from 'node:fs';
-import { createSecureServer, createServer, type Http2Server, type SecureServerOptions } from 'node:http2';
-import type { AddressInfo, ListenOptions as NetListenOptions, Socket } from 'node:net';
+import {
+  createSecureServer,
+  createServer,
+  type Http2SecureServer,
+  type Http2Server,
+  type SecureServerOptions,
+} from 'node:http2';
+import type { AddressInfo, ListenOptions as NetListenOptions, Server, Socket } from 'node:net';
 import { constants as cryptoConstants } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { TLSSocket } from 'node:tls';
@@ -36,23 +42,43 @@ const LOCAL_TLS = { ...TLS_PROTOCOLS, ALPNProtocols: ['h2'] } as const;
  * Serves over TCP. Requests a client certificate but accepts clients without one, and checks the role for every call.
  */
 export async function listenTls(addr: string, options: ListenOptions, deps: ServerDeps): Promise<RpcServer> {
-  const { host, port } = splitHostPort(addr);
-  const { identity, authorization } = options.tls;
+  const server = secureServer(options);
+  return servingRpc(await listenTcp(server, addr), server, options, deps);
+}
+
+/** The server of {@link listenTls}, which does not listen yet. */
+export function secureServer({ tls: { identity } }: ListenOptions): Http2SecureServer {
   const server = createSecureServer({ ...SERVER_OPTIONS, ...serverTlsOptions(identity.current()) });
   server.prependListener('secureConnection', (socket: TLSSocket) => {
     assumeHttp2(socket);
     if (!socket.authorized && isVouchedFor(socket, identity.current().rootPem, 'client')) socket.authorized = true;
   });
+  return server;
+}
+
+/** Returns the address that was bound. */
+export async function listenTcp(server: Server, addr: string): Promise<string> {
+  const { host, port } = splitHostPort(addr);
   // As in Go, 0.0.0.0 and :: mean both IP versions. Without a host, Node.js takes both, or IPv4 if there is no other.
   const isEverywhere = isUnspecifiedHost(host);
   await listening(server, isEverywhere ? { port } : { host, port }, { kind: 'tcp', address: addr });
+  const bound = server.address() as AddressInfo;
+  return joinHostPort(isEverywhere && host !== '' ? host : bound.address, bound.port);
+}
+
+/** Serves the calls on a server from {@link secureServer}, and renews its certificate. */
+export function servingRpc(
+  addr: string,
+  server: Http2SecureServer,
+  { services, tls: { identity, authorization } }: ListenOptions,
+  deps: ServerDeps,
+): RpcServer {
   const subscription = identity.subscribe(() => server.setSecureContext(serverTlsOptions(identity.current())));
   server.once('close', () => subscription[Symbol.dispose]());
-  const bound = server.address() as AddressInfo;
   return new Http2RpcServer(
-    joinHostPort(isEverywhere && host !== '' ? host : bound.address, bound.port),
+    addr,
     server,
-    options.services,
+    services,
     (method, caller, metadata) => admit(method, caller, metadata, authorization),
     deps,
   );
@@ -140,7 +166,7 @@ interface Endpoint {
   readonly address: string;
 }
 
-function listening(server: Http2Server, where: NetListenOptions, endpoint: Endpoint): Promise<void> {
+function listening(server: Server, where: NetListenOptions, endpoint: Endpoint): Promise<void> {
   return new Promise((resolve, reject) => {
     const onError = (error: Error): void => reject(cannotBind(endpoint, systemCause(error), error));
     server.once('error', onError);

@@ -82,7 +82,9 @@ export class Http2RpcServer implements RpcServer {
       this.#server.close(() => resolve());
     });
     const timer = this.#end([...this.#sessions.keys()], [...this.#sockets]);
-    await stopped;
+    // A server that is handed its connections does not wait for them by itself.
+    const closed = [...this.#sockets].map((socket) => new Promise((resolve) => void socket.once('close', resolve)));
+    await Promise.all([stopped, ...closed]);
     const handlers = Promise.all(this.#running).then(() => undefined);
     // Do not wait longer than the grace period for a handler that ignores its signal.
     await Promise.race([handlers, timer.done]);
