@@ -16,7 +16,7 @@
 // returns to the higher number 30 s after it has ended, and then shrinks the service only as the load allows. A higher
 // number holds at once, and 0 stops the service until somebody sets more. It stores nothing, so after its own restart
 // it goes by the load alone. Each of its changes is an update, so that is what `docker service rollback` undoes.
-import { ClientError, connect, type Client, type Service, type Task } from 'swarmkit-ts/client';
+import { ClientError, connect, type Client, type Leader, type Service, type Task } from 'swarmkit-ts/client';
 
 const RANGE_LABEL = 'autoscaler.replicas';
 const CPU_LABEL = 'autoscaler.cpu';
@@ -54,27 +54,20 @@ interface Memory {
   /** The numbers that the load has asked for since the last change or pause. */
   wishes: { readonly atMs: number; readonly replicas: number }[];
   said: string;
+  seenMs: number;
 }
 
-/** Runs until the client is closed. */
-export async function autoscale(swarm: Client, log: (line: string) => void): Promise<never> {
+/** Runs until the client is closed. Of several copies, one acts. */
+export function autoscale(swarm: Client, log: (line: string) => void): Promise<never> {
   const memories = new Map<string, Memory>();
-  for (;;) {
-    try {
-      const services = await swarm.services.list({ labels: { [RANGE_LABEL]: '' } });
-      for (const id of memories.keys()) if (!services.some((service) => service.id === id)) memories.delete(id);
-      const readings = services.length === 0 ? new Map<string, number>() : await readUse(swarm);
-      for (const service of services) {
-        const memory = remember(memories, service);
-        const line = await scale(swarm, service, readings, memory).catch(messageOf);
-        if (line !== memory.said) log(`${service.spec.name}: ${line}`);
-        memory.said = line;
-      }
-    } catch (error) {
-      log(messageOf(error));
-    }
-    await swarm.clock.sleep(PERIOD_MS);
-  }
+  const look = async (service: Service, { client }: Leader): Promise<void> => {
+    const memory = remember(memories, service, swarm.clock.monotonicMs());
+    const line = await scale(swarm, client, service, memory).catch(messageOf);
+    if (line !== memory.said) log(`${service.spec.name}: ${line}`);
+    memory.said = line;
+  };
+  const filter = { labels: { [RANGE_LABEL]: '' } };
+  return swarm.control('service', look, { name: 'autoscaler', filter, periodMs: PERIOD_MS, ttlMs: 3 * PERIOD_MS });
 }
 
 /** The processor use of each task that has a fresh reading, by its id. */
@@ -83,19 +76,22 @@ async function readUse(swarm: Client): Promise<Map<string, number>> {
   return new Map(fresh.flatMap(({ tasks }) => tasks.map(({ taskId, nanoCpus }) => [taskId, nanoCpus])));
 }
 
-function remember(memories: Map<string, Memory>, { id, spec, specVersion }: Service): Memory {
+function remember(memories: Map<string, Memory>, { id, spec, specVersion }: Service, seenMs: number): Memory {
+  // Such a service is gone, or another copy has looked after it.
+  for (const [other, old] of memories) if (seenMs - old.seenMs > READING_AGE_MS_MAX) memories.delete(other);
   const replicas = spec.replicated?.replicas ?? 0;
-  const memory = memories.get(id) ?? { specVersion, replicas, lowered: 0, wishes: [], said: '' };
+  const memory = memories.get(id) ?? { specVersion, replicas, lowered: 0, wishes: [], said: '', seenMs };
   if (specVersion !== memory.specVersion) {
     memory.lowered = replicas === 0 ? 0 : Math.max(memory.lowered, memory.replicas);
     Object.assign(memory, { specVersion, replicas, wishes: [] });
   }
-  memories.set(id, memory);
+  memories.set(id, Object.assign(memory, { seenMs }));
   return memory;
 }
 
 /** Looks at one service, and changes its size if the time has come. Returns what there is to say about it. */
-async function scale(swarm: Client, service: Service, readings: Map<string, number>, memory: Memory): Promise<string> {
+async function scale(swarm: Client, fenced: Leader['client'], service: Service, memory: Memory): Promise<string> {
+  const readings = await readUse(swarm);
   const { replicas } = memory;
   const rule = ruleOf(service);
   if (typeof rule === 'string') return `is not scaled: ${rule}`;
@@ -109,7 +105,7 @@ async function scale(swarm: Client, service: Service, readings: Map<string, numb
   if (await isBeingDeployed(swarm, service)) return 'rests until the deployment of its stack has ended';
 
   let isOutdated = false;
-  const { specVersion } = await swarm.services.update(service.id, (spec, current) => {
+  const { specVersion } = await fenced.services.update(service.id, (spec, current) => {
     isOutdated = current.specVersion !== service.specVersion;
     if (!isOutdated) spec.replicated = { replicas: next.replicas };
   });
@@ -204,7 +200,7 @@ if (import.meta.main) {
   const stop = new AbortController();
   for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
   try {
-    using swarm = await connect({ socket: process.argv[2], signal: stop.signal });
+    await using swarm = await connect({ socket: process.argv[2], signal: stop.signal });
     console.log('autoscaler: started');
     await autoscale(swarm, console.log);
   } catch (error) {

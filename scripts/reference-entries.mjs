@@ -172,6 +172,12 @@ export const LABELS = {
     'a feature that the node supports or allows. Tasks that need the feature run only on such nodes. The id `protocol` has a number, which rises with each release',
   ],
   disk: ['engine', 'nodes', '`full`: the node [gets no new tasks](disks.md#full-disks). `low`: none of previews'],
+  owner: [
+    'service',
+    'the client',
+    'the object for which a [controller](../start/library.md#write-a-controller) has created it. Other kinds of objects have it too',
+  ],
+  status: ['resource', 'the client', 'what its controller has reported'],
   failures: [
     'engine',
     'nodes',

@@ -39,6 +39,7 @@ export * from './plugin-runtime.js';
 export * from './problem-report.js';
 export * from './read-specs.js';
 export * from './record-kind.js';
+export * from './resource-names.js';
 export * from './secret-drivers.js';
 export * from './service-networks.js';
 export * from './service-state.js';

@@ -75,5 +75,6 @@ export * from './gen/swarmkit/v1/history_pb.js';
 export * from './gen/swarmkit/v1/usage_pb.js';
 export * from './gen/swarmkit/v1/users_pb.js';
 export * from './gen/swarmkit/v1/variables_pb.js';
+export * from './gen/swarmkit/v1/coordination_pb.js';
 export * from './gen/swarmkit/v1/task_files_pb.js';
 export * from './gen/swarmkit/v1/volume_checks_pb.js';

@@ -1,14 +1,16 @@
 /** What `swarmkit-ts/client` exports. docs/reference/client.md describes it. */
-import { errorText } from '../base/index.js';
+import { errorText, NEVER } from '../base/index.js';
 import { nodeVersionProblem } from '../base/node-version.js';
 import { isContextName } from '../features/machines/client/ssh-target.js';
 import { DEFAULT_SOCKET } from '../features/manager-address.js';
 import { SystemClock } from '../platform/clock.js';
 import { dialContext } from '../platform/docker-command/dial-context.js';
+import { CryptoRandom } from '../platform/random.js';
 import { dialControlSocket } from '../platform/rpc/index.js';
 import { socketProblem } from '../platform/storage/user-paths.js';
+import { clientOn } from './client-on.js';
 import { checkOptions } from './options.js';
-import { SwarmClient } from './swarm-client.js';
+import { StackCalls } from './stack-calls.js';
 import { ClientError, type Client, type ConnectOptions } from './types.js';
 
 export { ClientError } from './types.js';
@@ -29,7 +31,7 @@ export type {
   StackFiles,
   StackSource,
 } from './types.js';
-export type { Change, WatchEvent } from './objects/calls.js';
+export type { Change, Leader, WatchEvent } from './objects/calls.js';
 export type {
   ClusterSpec,
   ConfigSpec,
@@ -82,12 +84,12 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   const clock = new SystemClock();
   const channel =
     context === undefined ? dialControlSocket(path, { clock }) : dialContext(context, process.env, clock, onNote);
-  const client = new SwarmClient(channel, { ...options, socket: path, clock });
+  const deps = { ...options, socket: path, clock, signal: options.signal ?? NEVER };
   try {
-    await client.check();
-    return client;
+    await new StackCalls(channel, deps).check();
+    return clientOn(channel, { ...deps, random: new CryptoRandom(), loadStackCalls: async () => StackCalls });
   } catch (error) {
-    client.close();
+    channel.close();
     if (context !== undefined || !(error instanceof ClientError) || error.code === 'refused') throw error;
     throw new ClientError('unreachable', `no manager answers at ${path} (${errorText(error)}): ${remedy}`);
   }

@@ -1,4 +1,5 @@
 import { isObject } from '../base/index.js';
+import { LEASE_TTL_MS } from '../features/coordination/model/write-terms.js';
 import { ClientError } from './types.js';
 
 import type * as calls from './objects/calls.js';
@@ -10,6 +11,9 @@ const KINDS = {
   'a number of 0 or more': (value: unknown) => typeof value === 'number' && value >= 0,
   'a number above 0': (value: unknown) => typeof value === 'number' && value > 0,
   'a whole number of 0 or more': (value: unknown) => Number.isSafeInteger(value) && (value as number) >= 0,
+  'a whole number from 1000 to 3600000': (value: unknown) =>
+    Number.isInteger(value) && (value as number) >= LEASE_TTL_MS.min && (value as number) <= LEASE_TTL_MS.max,
+  'an object': isObject,
   'an object of strings': (value: unknown) =>
     isObject(value) && !(value instanceof Map) && Object.values(value).every((item) => typeof item === 'string'),
   'a Date': (value: unknown) => value instanceof Date && !Number.isNaN(value.getTime()),
@@ -20,7 +24,9 @@ const KINDS = {
 
 type Fields<T> = Readonly<Record<keyof T, keyof typeof KINDS>>;
 
-const FOLLOW: Fields<types.FollowOptions> = { onProgress: 'a function', timeoutMs: 'a number of 0 or more' };
+const SIGNAL: Fields<calls.SignalOptions> = { signal: 'an AbortSignal' };
+const LEAD: Fields<calls.LeadOptions> = { ...SIGNAL, ttlMs: 'a whole number from 1000 to 3600000' };
+const FOLLOW: Fields<types.FollowOptions> = { ...SIGNAL, onProgress: 'a function', timeoutMs: 'a number of 0 or more' };
 const CHANGE: Fields<types.ChangeOptions> = { ...FOLLOW, confirm: 'a function', detach: 'true or false' };
 const FILTER: Fields<calls.Filter> = { name: 'a text', namePrefix: 'a text', labels: 'an object of strings' };
 
@@ -36,7 +42,12 @@ const FIELDS: {
   readonly watch: Fields<calls.WatchOptions>;
   readonly logs: Fields<calls.LogOptions>;
   readonly update: Fields<{ edit: unknown }>;
-  readonly remove: Fields<{ force: unknown }>;
+  readonly options: Fields<calls.SignalOptions>;
+  readonly remove: Fields<calls.RemoveOptions & { force: unknown }>;
+  readonly lead: Fields<calls.LeadOptions>;
+  readonly 'lead(name, run)': Fields<{ name: unknown; run: unknown }>;
+  readonly control: Fields<calls.ControlOptions>;
+  readonly 'control(kind, reconcile)': Fields<{ kind: unknown; reconcile: unknown }>;
   readonly sleep: Fields<{ ms: unknown; signal: unknown }>;
 } = {
   connect: { socket: 'a text', context: 'a text', signal: 'an AbortSignal', onNote: 'a function' },
@@ -67,7 +78,12 @@ const FIELDS: {
     signal: 'an AbortSignal',
   },
   update: { edit: 'a function' },
-  remove: { force: 'true or false' },
+  options: SIGNAL,
+  remove: { force: 'true or false', version: 'a whole number of 0 or more', ...SIGNAL },
+  lead: LEAD,
+  'lead(name, run)': { name: 'a text', run: 'a function' },
+  control: { name: 'a text', filter: 'an object', periodMs: 'a number above 0', ...LEAD },
+  'control(kind, reconcile)': { kind: 'a text', reconcile: 'a function' },
   sleep: { ms: 'a number of 0 or more', signal: 'an AbortSignal' },
 };
 

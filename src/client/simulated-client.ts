@@ -2,7 +2,8 @@ import { Code, LinkedController, SwarmError } from '../base/index.js';
 import type { CallOptions, RpcChannel } from '../rpc/index.js';
 import type { SimCluster } from '../sim/cluster.js';
 import { CONTROL_SOCKET, type Life, type SimMachine } from '../sim/machine.js';
-import { clientOn } from './swarm-client.js';
+import { clientOn } from './client-on.js';
+import { StackCalls } from './stack-calls.js';
 import type { Client } from './types.js';
 
 /**
@@ -13,7 +14,8 @@ import type { Client } from './types.js';
  */
 export function simulatedClient(cluster: SimCluster, machine?: SimMachine): Client {
   const choose = () => machine ?? cluster.leader ?? cluster.serving[0];
-  return clientOn(new ManagerChannel(cluster, choose), { clock: cluster.clock });
+  const deps = { clock: cluster.clock, random: cluster.random.fork(), loadStackCalls: async () => StackCalls };
+  return clientOn(new ManagerChannel(cluster, choose), deps);
 }
 
 /** The connection to one run of a manager. */
@@ -24,7 +26,7 @@ interface Link {
 }
 
 /** A channel to a control socket. It connects again when the manager's process has ended. */
-class ManagerChannel implements RpcChannel {
+export class ManagerChannel implements RpcChannel {
   readonly #cluster: SimCluster;
   readonly #choose: () => SimMachine | undefined;
   #link: Link | undefined;

@@ -1,6 +1,6 @@
 // What `swarmkit-ts/client` promises, with objects/calls.ts. Later releases may add fields, and members of unions.
 // Texts may change.
-import type { ObjectCalls } from './objects/calls.js';
+import type { Leading, ObjectCalls, SignalOptions } from './objects/calls.js';
 
 /** Without `socket` and `context`, the client uses /var/run/swarmd.sock. */
 export interface ConnectOptions {
@@ -15,9 +15,9 @@ export interface ConnectOptions {
 }
 
 /** A connection to a swarm: SwarmKit's objects, and whole stacks. */
-export interface Client extends ObjectCalls, Disposable {
+export interface Client extends ObjectCalls, Leading, Disposable, AsyncDisposable {
   /** What a deployment would do. It builds and changes nothing. */
-  plan(source: StackSource): Promise<Plan>;
+  plan(source: StackSource, options?: SignalOptions): Promise<Plan>;
   /** Builds, deploys, and waits until the deployment has succeeded. */
   deploy(source: StackSource, options?: DeployOptions): Promise<Deployment>;
   /** Waits until the last deployment of the stack has succeeded. */
@@ -25,9 +25,12 @@ export interface Client extends ObjectCalls, Disposable {
   /** Deploys an earlier revision, and waits until that has succeeded. */
   rollBack(stack: string, options?: RollbackOptions): Promise<Deployment>;
   /** What is wrong with the swarm, most severe first. */
-  findings(): Promise<readonly Finding[]>;
-  /** Ends the connection, and makes all calls and watches on it fail. */
-  close(): void;
+  findings(options?: SignalOptions): Promise<readonly Finding[]>;
+  /**
+   * Makes all calls and watches fail, and ends the connection. It releases each lease as soon as its function has ended,
+   * and waits up to 5 s for that. It never rejects.
+   */
+  close(): Promise<void>;
 }
 
 /** The files of a stack. */
@@ -58,7 +61,7 @@ export interface StackFiles {
 }
 
 /** How to wait for a deployment. */
-export interface FollowOptions {
+export interface FollowOptions extends SignalOptions {
   /** Is called whenever the deployment has moved on. */
   readonly onProgress?: (deployment: Deployment) => void;
   /** How long to wait for the swarm. By default, there is no limit. */
@@ -141,14 +144,14 @@ export interface Finding {
 }
 
 /**
- * - `unreachable`: no manager or leader has answered. A deployment that was being sent may have arrived.
+ * - `unreachable`: no manager or leader has answered. It may be unknown whether a write or a deployment was applied.
  * - `denied`: the user's role does not allow it.
  * - `exists`: the name is taken.
- * - `conflict`: others kept changing the object, or did so while the answer to an update was lost.
+ * - `conflict`: others kept changing the object, or it has another `version`. Nothing was written.
  * - `refused`: an option, a spec, a file, a build or the plan is wrong, or the leader runs stock Docker.
  * - `declined`: `confirm` has returned false.
  * - `timeout`: the time is up. The swarm continues with a deployment that it has accepted.
- * - `failed`, `overtaken`: so the deployment has ended.
+ * - `failed`, `overtaken`: so the deployment has ended. `overtaken` is also the reason of a lost lease.
  */
 export type ErrorCode =
   | 'unreachable'

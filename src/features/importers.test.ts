@@ -44,6 +44,8 @@ const CALLERS = [
   'src/manager/allocator/service-endpoint.ts',
   'src/manager/control-api/admission.ts',
   'src/manager/control-api/cluster.ts',
+  'src/manager/control-api/deps.ts',
+  'src/manager/control-api/resource.ts',
   'src/manager/control-api/service-references.ts',
   'src/manager/control-api/service-update.ts',
   'src/manager/control-api/service.ts',

@@ -21,6 +21,7 @@ import { alertReadings, managerAlerts } from '../features/alerts/manager/index.j
 import { RestoreServer, SwarmBackupServer } from '../features/backups/manager/index.js';
 import { lastBackups, usesSwarmKeys } from '../features/backups/model/index.js';
 import { scratchIn } from '../features/backups/model/pipe.js';
+import { coordinationParts } from '../features/coordination/manager/service.js';
 import { PreviewExpiry } from '../features/previews/manager/expiry.js';
 import { isPreview } from '../features/previews/model/records.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
@@ -196,6 +197,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     { name: 'jobs', services: [], onLeader: automation.jobs(baseOf('jobs').log) },
     { name: 'secret-versions', services: [], onLeader: [automation.rollout(baseOf('secret-versions').log)] },
     { name: 'adoption', services: [takeovers.service(), handbackService(data.shared)], onLeader: [takeovers] },
+    { name: 'coordination', ...coordinationParts(baseOf('coordination')) },
     { name: 'variables', services: [variablesService(deps)] },
     {
       name: 'previews',

@@ -7,12 +7,15 @@ import { isSwarmError, SwarmError, type Code } from '../base/index.js';
 const KINDS = {
   'no-leader':
     /swarm does not have a leader|no elected cluster leader|lost leader status|leader of the swarm does not answer/,
+  /** One of the cases of `no-leader`: the only one in which a write may have been applied. */
+  deposed: /lost leader status/,
   redirected: /more than one redirect to leader/,
   'joiner-unreachable': /could not connect to prospective new cluster member/,
   'stale-version': /update out of sequence/,
   'name-taken': /name conflicts with an existing object/,
   'undeclared-kind': /^Kind .* is not registered/,
   'version-ahead': /versions are out of order/,
+  'lease-lost': undefined,
   unsupported: undefined,
   unavailable: undefined,
 };

@@ -25,7 +25,7 @@ export class Publisher {
   subscribe(options: WatchOptions): Subscription {
     const groups = (options.tables ?? TABLE_NAMES).map((table) => this.#byTable.get(table) as Group);
     if (options.commits !== false) groups.push(this.#ofCommits);
-    const subscriber = new Subscriber(options.filter, options.queueMax ?? QUEUE_MAX, {
+    const subscriber = new Subscriber(options, {
       wake: () => this.#wake(subscriber),
       leave: () => {
         for (const group of groups) group.delete(subscriber);
@@ -94,17 +94,21 @@ class Subscriber implements Subscription {
   readonly #wakeUp = new WakeUp();
   readonly #filter: ((event: ObjectEvent) => boolean) | undefined;
   readonly #queueMax: number;
+  readonly #bytes: WatchOptions['bytes'];
+  #waitingBytes = 0;
   readonly #host: SubscriberHost;
 
-  constructor(filter: ((event: ObjectEvent) => boolean) | undefined, queueMax: number, host: SubscriberHost) {
+  constructor({ filter, queueMax = QUEUE_MAX, bytes }: WatchOptions, host: SubscriberHost) {
     this.#filter = filter;
     this.#queueMax = queueMax;
+    this.#bytes = bytes;
     this.#host = host;
   }
 
   offer(event: ObjectEvent): void {
     try {
       if (this.#filter !== undefined && !this.#filter(event)) return;
+      if (this.#bytes !== undefined) this.#waitingBytes += this.#bytes.of(event);
     } catch (error) {
       // The error belongs to the subscriber. Here it would interrupt a commit.
       return this.#end(() => error);
@@ -113,7 +117,7 @@ class Subscriber implements Subscription {
   }
 
   push(event: StoreEvent): void {
-    if (this.#events.length >= this.#queueMax) {
+    if (this.#events.length >= this.#queueMax || this.#waitingBytes > (this.#bytes?.max ?? Infinity)) {
       this.#end(() => overflow('the subscriber of store events'));
       return;
     }
@@ -137,6 +141,7 @@ class Subscriber implements Subscription {
   take(): readonly StoreEvent[] {
     const events = this.#events;
     this.#events = [];
+    this.#waitingBytes = 0;
     return events;
   }
 

@@ -50,6 +50,8 @@ export interface WatchOptions {
   readonly filter?: (event: ObjectEvent) => boolean;
   /** Events that may wait before the subscriber is cut off (ResourceExhausted). Default 1,000,000. */
   readonly queueMax?: number;
+  /** The same for the bytes that the waiting events hold. Default: no limit. */
+  readonly bytes?: { readonly max: number; readonly of: (event: ObjectEvent) => number };
 }
 
 /** A stream of events with a bounded queue. */

@@ -46,7 +46,7 @@ export interface ExecutorTask {
   readonly id: string;
   /** The name of its service. */
   readonly serviceName: string;
-  /** The number of the replica, from 1. It is 0 in a global service. */
+  /** The number of the replica, from 1, but from 0 in a job. It is 0 in a global service. */
   readonly slot: number;
   /** What to run. Managers accept what looks like the name of an image, such as `jobs/resize:2`. */
   readonly image: string;

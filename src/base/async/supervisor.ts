@@ -24,7 +24,7 @@ export type FeatureName =
   | 'adoption' | 'alerts' | 'automation' | 'backups' | 'certificates' | 'data' | 'deployments' | 'disks' | 'explain'
   | 'findings' | 'folders' | 'history' | 'images' | 'inventory' | 'jobs' | 'logins' | 'logs' | 'migrations' | 'paths'
   | 'placement' | 'previews' | 'proxy' | 'rebalance' | 'restores' | 'secret-versions' | 'sites' | 'start-order'
-  | 'stops' | 'tunnels' | 'usage' | 'users' | 'variables';
+  | 'coordination' | 'stops' | 'tunnels' | 'usage' | 'users' | 'variables';
 
 type Part = (signal: AbortSignal) => Promise<void>;
 

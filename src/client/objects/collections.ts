@@ -1,6 +1,9 @@
 // Builds the public calls of a kind of object, from plain objects to messages and back.
+import type { Annotations } from '../../api/index.js';
+import { orAborted } from '../../base/index.js';
+import { OWNER_LABEL } from '../../features/coordination/model/labels.js';
 import { checkOptions } from '../options.js';
-import type { Creating, Filter, Reading, Removing, RemovingByForce, Updating } from './calls.js';
+import type { Creating, Filter, Reading, RemovingByForce, Updating } from './calls.js';
 import { fromPlain } from './from-plain.js';
 import type { Creatable, Kind, Removable, Stored, Updatable } from './kinds.js';
 import type { Manager } from './manager.js';
@@ -10,11 +13,15 @@ import { ObjectWatch } from './watch.js';
 import type { Versioned } from './watched-objects.js';
 import { createObject, isSameSpec, removeObject, updateObject } from './writes.js';
 
-/** Adds to a user's spec what the manager needs. */
-type Completion<Spec> = (spec: Spec) => Promise<Spec>;
+export interface Annotated {
+  readonly annotations?: Annotations | undefined;
+}
 
-export function reading<T extends Versioned, M extends Stored>(manager: Manager, kind: Kind<M>): Reading<T> {
-  return readingBy(manager, kind, async (filter: Filter) => {
+/** Adds to a user's spec what the manager needs. */
+export type Completion<Spec> = (manager: Manager, spec: Spec, old?: Spec) => Promise<Spec>;
+
+export function reading<T extends Versioned, M extends Stored>(client: Manager, kind: Kind<M>): Reading<T> {
+  return readingBy(client, kind, async (_manager, filter: Filter) => {
     checkOptions('filter', filter);
     return selectionOf(kind, filter);
   });
@@ -22,65 +29,81 @@ export function reading<T extends Versioned, M extends Stored>(manager: Manager,
 
 /** For a kind with filters of its own. */
 export function readingBy<T extends Versioned, M extends Stored, F>(
-  manager: Manager,
+  client: Manager,
   kind: Kind<M>,
-  select: (filter: F) => Promise<Selection<M>>,
+  select: (manager: Manager, filter: F) => Promise<Selection<M>>,
 ): Reading<T, F> {
   return {
-    get: (idOrName) => manager.run(async () => kind.plain(await findObject(manager, kind, idOrName)) as T),
-    list: (filter = {} as F) =>
-      manager.run(async () => (await listObjects(manager, kind, await select(filter))).map(kind.plain) as T[]),
+    get: (idOrName, options) =>
+      client.run(options, async (manager) => kind.plain(await findObject(manager, kind, idOrName)) as T),
+    list: (filter = {} as F, options) =>
+      client.run(options, async (manager) => {
+        const objects = await listObjects(manager, kind, await select(manager, filter));
+        return objects.map(kind.plain) as T[];
+      }),
     watch: (filter = {} as F, options = {}) =>
-      manager.stream(async function* (signal) {
+      client.stream(async function* (manager) {
         checkOptions('watch', options);
-        yield* new ObjectWatch<M, T>(manager, kind, await select(filter)).events(options.periodMs, signal);
-      }, options.signal),
+        yield* new ObjectWatch<M, T>(manager, kind, await select(manager, filter)).events(options.periodMs);
+      }, options?.signal),
   };
 }
 
-export function creating<T, PlainSpec, M extends Stored, Spec extends object>(
-  manager: Manager,
+export function creating<T, PlainSpec, M extends Stored, Spec extends Annotated>(
+  client: Manager,
   kind: Creatable<M, Spec>,
-  complete: Completion<Spec> = async (spec) => spec,
+  complete?: Completion<Spec>,
 ): Creating<T, PlainSpec> {
   return {
-    create: (given) =>
-      manager.run(async () => {
-        const spec = await complete(fromPlain(kind.specSchema, given, 'spec') as Spec);
+    create: (plain, options) =>
+      client.run(options, async (manager) => {
+        const given = ownedBy(manager.scope.owner, fromPlain(kind.specSchema, plain, 'spec') as unknown as Spec);
+        const spec = (await complete?.(manager, given)) ?? given;
         return kind.plain(await createObject(manager, kind, spec)) as T;
       }),
   };
 }
 
-export function updating<T, PlainSpec, M extends Stored, Spec extends object>(
-  manager: Manager,
+export function updating<T, PlainSpec, M extends Stored, Spec extends Annotated>(
+  client: Manager,
   kind: Updatable<M, Spec>,
-  complete: Completion<Spec> = async (spec) => spec,
+  complete?: Completion<Spec>,
 ): Updating<T, PlainSpec> {
   return {
-    update: (idOrName, edit) =>
-      manager.run(async () => {
+    update: (idOrName, edit, options) =>
+      client.run(options, async (manager) => {
         checkOptions('update', { edit: edit ?? null });
         const updated = await updateObject(manager, kind, idOrName, async (object) => {
           const old = kind.specOf(object);
           const copy = toPlain(kind.specSchema, old);
-          const edited: unknown = (await edit(copy as Parameters<typeof edit>[0], kind.plain(object) as T)) ?? copy;
-          const given = fromPlain(kind.specSchema, edited, 'spec', old) as Spec;
+          const result = edit(copy as Parameters<typeof edit>[0], kind.plain(object) as T);
+          const edited: unknown = (await orAborted(Promise.resolve(result), manager.signal)) ?? copy;
+          // A controller replaces whole specs, and does not know of the label.
+          const owner = manager.scope.owner && old?.annotations?.labels[OWNER_LABEL];
+          const given = ownedBy(owner, fromPlain(kind.specSchema, edited, 'spec', old) as unknown as Spec);
           if (isSameSpec(kind, given, old)) return undefined;
-          const spec = await complete(given);
-          return isSameSpec(kind, spec, old) ? undefined : { spec, send: (call) => kind.update(object, spec, call) };
+          const spec = (await complete?.(manager, given, old)) ?? given;
+          if (spec !== given && isSameSpec(kind, spec, old)) return undefined;
+          return { spec, send: (call) => kind.update(object, spec, call) };
         });
         return kind.plain(updated) as T;
       }),
   };
 }
 
-export function removing<M extends Stored>(manager: Manager, kind: Removable<M>): Removing & RemovingByForce {
+export function removing<M extends Stored>(client: Manager, kind: Removable<M>): RemovingByForce {
   return {
-    remove: (idOrName: string, options: { readonly force?: boolean | undefined } = {}) =>
-      manager.run(async () => {
-        checkOptions('remove', options);
-        await removeObject(manager, kind, (await findObject(manager, kind, idOrName)).id, options.force);
-      }),
+    remove: (idOrName, options) =>
+      client.run(
+        options,
+        async (manager) => removeObject(manager, kind, (await findObject(manager, kind, idOrName)).id, options),
+        'remove',
+      ),
   };
+}
+
+function ownedBy<Spec extends Annotated>(owner: string | undefined, spec: Spec): Spec {
+  const { annotations } = spec;
+  if (owner === undefined || annotations === undefined) return spec;
+  return { ...spec, annotations: { ...annotations, labels: { ...annotations.labels, [OWNER_LABEL]: owner } } };
 }

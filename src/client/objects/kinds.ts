@@ -1,13 +1,15 @@
 // The calls of the Control service for each kind of object, in one form.
-import type { DescMessage } from '@bufbuild/protobuf';
+import type { DescMessage, Message, MessageShape } from '@bufbuild/protobuf';
+import type { GenMessage } from '@bufbuild/protobuf/codegenv2';
 
 import * as api from '../../api/index.js';
 import { redactedCluster } from '../../manager/control-api/cluster-view.js';
 import type { CallOptions, RpcClient } from '../../rpc/index.js';
+import type { TableName } from '../../store/tables.js';
 import { toPlain } from './to-plain.js';
 import type { Task } from './types.js';
 
-type Control = RpcClient<typeof api.Control>;
+export type Control = RpcClient<typeof api.Control>;
 
 /** A message of any kind of object. */
 export interface Stored {
@@ -27,6 +29,7 @@ export interface ListFilters {
 export interface Kind<M extends Stored> {
   /** As the Watch service and messages call it. */
   readonly name: string;
+  readonly table: TableName;
   readonly plain: (object: M) => object;
   readonly nameOf: (object: M) => string;
   readonly labelsOf: (object: M) => Readonly<Record<string, string>> | undefined;
@@ -41,6 +44,8 @@ export interface Kind<M extends Stored> {
 export interface WithSpec<M extends Stored, Spec extends object> extends Kind<M> {
   readonly specSchema: DescMessage;
   readonly specOf: (object: M) => Spec | undefined;
+  /** The object, or else an empty one, with this spec. */
+  withSpec(object: M | undefined, spec: Spec | undefined): M;
 }
 
 export interface Creatable<M extends Stored, Spec extends object> extends WithSpec<M, Spec> {
@@ -63,15 +68,20 @@ export function plainTask(task: api.Task): Task {
 }
 
 /** What the kinds with a spec have in common. */
-function specified<Spec extends { readonly annotations?: api.Annotations | undefined }>(
-  name: string,
-  schema: DescMessage,
-  specSchema: DescMessage,
+function specified<Schema extends DescMessage, Spec extends { readonly annotations?: api.Annotations | undefined }>(
+  name: TableName,
+  schema: Schema,
+  specSchema: GenMessage<Spec & Message>,
 ) {
   type Specified = { readonly spec?: Spec | undefined };
   return {
     name,
+    table: name,
     specSchema,
+    withSpec: (object: MessageShape<Schema> | undefined, spec: Spec | undefined) => ({
+      ...(object ?? api.create(schema)),
+      spec,
+    }),
     plain: (object: Specified) => toPlain(schema, object),
     specOf: ({ spec }: Specified) => spec,
     nameOf: ({ spec }: Specified) => spec?.annotations?.name ?? '',
@@ -81,7 +91,7 @@ function specified<Spec extends { readonly annotations?: api.Annotations | undef
 
 export function serviceKind(control: Control): Complete<api.Service, api.ServiceSpec> {
   return {
-    ...specified<api.ServiceSpec>('service', api.ServiceSchema, api.ServiceSpecSchema),
+    ...specified('service', api.ServiceSchema, api.ServiceSpecSchema),
     get: async (serviceId, call) => (await control.getService({ serviceId }, call)).service,
     list: async (filters, call) => (await control.listServices({ filters }, call)).services,
     create: async (spec, call) => (await control.createService({ spec }, call)).service,
@@ -94,6 +104,7 @@ export function serviceKind(control: Control): Complete<api.Service, api.Service
 export function taskKind(control: Control): Removable<api.Task> {
   return {
     name: 'task',
+    table: 'task',
     plain: plainTask,
     nameOf: api.taskName,
     labelsOf: ({ annotations }) => annotations?.labels,
@@ -105,7 +116,7 @@ export function taskKind(control: Control): Removable<api.Task> {
 
 export function nodeKind(control: Control): Updatable<api.Node, api.NodeSpec> & Removable<api.Node> {
   return {
-    ...specified<api.NodeSpec>('node', api.NodeSchema, api.NodeSpecSchema),
+    ...specified('node', api.NodeSchema, api.NodeSpecSchema),
     nameOf: ({ description }) => description?.hostname ?? '',
     asWatched: (node) => ({ ...node, managerStatus: undefined }),
     get: async (nodeId, call) => (await control.getNode({ nodeId }, call)).node,
@@ -120,7 +131,7 @@ export function nodeKind(control: Control): Updatable<api.Node, api.NodeSpec> & 
 
 export function networkKind(control: Control): Creatable<api.Network, api.NetworkSpec> & Removable<api.Network> {
   return {
-    ...specified<api.NetworkSpec>('network', api.NetworkSchema, api.NetworkSpecSchema),
+    ...specified('network', api.NetworkSchema, api.NetworkSpecSchema),
     get: async (networkId, call) => (await control.getNetwork({ networkId }, call)).network,
     list: async (filters, call) => (await control.listNetworks({ filters }, call)).networks,
     create: async (spec, call) => (await control.createNetwork({ spec }, call)).network,
@@ -130,7 +141,7 @@ export function networkKind(control: Control): Creatable<api.Network, api.Networ
 
 export function secretKind(control: Control): Complete<api.Secret, api.SecretSpec> {
   return {
-    ...specified<api.SecretSpec>('secret', api.SecretSchema, api.SecretSpecSchema),
+    ...specified('secret', api.SecretSchema, api.SecretSpecSchema),
     asWatched: (secret) => ({ ...secret, spec: secret.spec && { ...secret.spec, data: new Uint8Array() } }),
     get: async (secretId, call) => (await control.getSecret({ secretId }, call)).secret,
     list: async (filters, call) => (await control.listSecrets({ filters }, call)).secrets,
@@ -143,7 +154,7 @@ export function secretKind(control: Control): Complete<api.Secret, api.SecretSpe
 
 export function configKind(control: Control): Complete<api.Config, api.ConfigSpec> {
   return {
-    ...specified<api.ConfigSpec>('config', api.ConfigSchema, api.ConfigSpecSchema),
+    ...specified('config', api.ConfigSchema, api.ConfigSpecSchema),
     get: async (configId, call) => (await control.getConfig({ configId }, call)).config,
     list: async (filters, call) => (await control.listConfigs({ filters }, call)).configs,
     create: async (spec, call) => (await control.createConfig({ spec }, call)).config,
@@ -155,7 +166,7 @@ export function configKind(control: Control): Complete<api.Config, api.ConfigSpe
 
 export function volumeKind(control: Control): Complete<api.Volume, api.VolumeSpec> {
   return {
-    ...specified<api.VolumeSpec>('volume', api.VolumeSchema, api.VolumeSpecSchema),
+    ...specified('volume', api.VolumeSchema, api.VolumeSpecSchema),
     get: async (volumeId, call) => (await control.getVolume({ volumeId }, call)).volume,
     list: async (filters, call) => (await control.listVolumes({ filters }, call)).volumes,
     create: async (spec, call) => (await control.createVolume({ spec }, call)).volume,
@@ -167,32 +178,11 @@ export function volumeKind(control: Control): Complete<api.Volume, api.VolumeSpe
 
 export function clusterKind(control: Control): Updatable<api.Cluster, api.ClusterSpec> {
   return {
-    ...specified<api.ClusterSpec>('cluster', api.ClusterSchema, api.ClusterSpecSchema),
+    ...specified('cluster', api.ClusterSchema, api.ClusterSpecSchema),
     asWatched: redactedCluster,
     get: async (clusterId, call) => (await control.getCluster({ clusterId }, call)).cluster,
     list: async (filters, call) => (await control.listClusters({ filters }, call)).clusters,
     update: async ({ id, meta }, spec, call) =>
       (await control.updateCluster({ clusterId: id, clusterVersion: meta?.version, spec }, call)).cluster,
-  };
-}
-
-/** A resource has no spec. The request that creates it has the same fields as one would. */
-export function resourceKind(control: Control, kind: string): Complete<api.Resource, api.CreateResourceRequest> {
-  return {
-    name: kind,
-    specSchema: api.CreateResourceRequestSchema,
-    plain: (resource) => toPlain(api.ResourceSchema, resource),
-    specOf: ({ annotations, payload }) => api.create(api.CreateResourceRequestSchema, { annotations, payload }),
-    nameOf: ({ annotations }) => annotations?.name ?? '',
-    labelsOf: ({ annotations }) => annotations?.labels,
-    has: (resource) => resource.kind === kind,
-    get: async (resourceId, call) => (await control.getResource({ resourceId }, call)).resource,
-    list: async (filters, call) => (await control.listResources({ filters: { ...filters, kind } }, call)).resources,
-    create: async (spec, call) => (await control.createResource({ ...spec, kind }, call)).resource,
-    update: async ({ id, meta }, { annotations, payload }, call) => {
-      const request = { resourceId: id, resourceVersion: meta?.version, annotations, payload };
-      return (await control.updateResource(request, call)).resource;
-    },
-    remove: (resourceId, call) => control.removeResource({ resourceId }, call),
   };
 }

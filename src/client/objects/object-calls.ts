@@ -1,23 +1,23 @@
 import * as api from '../../api/index.js';
-import { Code, invalid, isSwarmError, NEVER, refusal, sleep } from '../../base/index.js';
+import { Code, invalid, isSwarmError, LinkedController, NEVER, refusal, sleep } from '../../base/index.js';
 import { formatUnlockKey } from '../../ca/unlock-key.js';
-import { isErrorOfKind, type CallOptions } from '../../rpc/index.js';
-import { TABLE_NAMES } from '../../store/tables.js';
+import type { CallOptions } from '../../rpc/index.js';
 import { checkOptions } from '../options.js';
-import { ClientError } from '../types.js';
+import { writeOnce } from './attempts.js';
 import type * as calls from './calls.js';
-import { creating, reading, readingBy, removing, updating } from './collections.js';
+import { creating, reading, readingBy, removing, updating, type Annotated, type Completion } from './collections.js';
 import { enumOf, fromPlain } from './from-plain.js';
 import * as kinds from './kinds.js';
 import { readLogs } from './logs.js';
 import type { Manager } from './manager.js';
 import { findObject, selectionOf, type Selection } from './reads.js';
+import { resourceKind } from './resources.js';
 import { completeServiceSpec } from './service-spec.js';
 import type { ClusterSpec } from './specs.js';
 import { toPlain } from './to-plain.js';
 import type { Cluster, Extension, NodeUsage, Service, ServiceStatus } from './types.js';
 import type { Versioned } from './watched-objects.js';
-import { answered, isNameTaken, removeObject, updateObject } from './writes.js';
+import { answered, removeObject, updateObject } from './writes.js';
 
 /** The name of the one cluster object. Source: SwarmKit. */
 const CLUSTER_NAME = 'default';
@@ -31,11 +31,11 @@ export function objectCalls(manager: Manager): calls.ObjectCalls {
   return {
     services: serviceCalls(manager),
     tasks: {
-      ...readingBy(manager, tasks, (filter: calls.TaskFilter) => selectTasks(manager, filter)),
+      ...readingBy(manager, tasks, selectTasks),
       ...removing(manager, tasks),
     },
     nodes: {
-      ...readingBy(manager, nodes, async (filter: calls.NodeFilter) => selectNodes(nodes, filter)),
+      ...readingBy(manager, nodes, async (_manager, filter: calls.NodeFilter) => selectNodes(nodes, filter)),
       ...updating(manager, nodes),
       ...removing(manager, nodes),
     },
@@ -45,17 +45,17 @@ export function objectCalls(manager: Manager): calls.ObjectCalls {
     volumes: collection(manager, kinds.volumeKind(control)),
     cluster: clusterCalls(manager),
     extensions: extensionCalls(manager),
-    resources: (kind) => collection(manager, declaredOnDemand(manager, kind)),
-    logs: (options) => manager.stream((signal) => readLogs(manager, options, signal), options?.signal),
-    usage: () => manager.run(() => readUsage(manager)),
+    resources: (kind) => collection(manager, resourceKind(control, kind)),
+    logs: (options) => manager.stream((scoped) => readLogs(scoped, options), options?.signal),
+    usage: (options) => manager.run(options, readUsage),
     clock: clockOf(manager),
   };
 }
 
-function collection<T extends Versioned, PlainSpec, M extends kinds.Stored, Spec extends object>(
+function collection<T extends Versioned, PlainSpec, M extends kinds.Stored, Spec extends Annotated>(
   manager: Manager,
   kind: kinds.Complete<M, Spec>,
-  complete?: (spec: Spec) => Promise<Spec>,
+  complete?: Completion<Spec>,
 ): calls.Collection<T, PlainSpec> & calls.RemovingByForce {
   return {
     ...reading<T, M>(manager, kind),
@@ -65,8 +65,8 @@ function collection<T extends Versioned, PlainSpec, M extends kinds.Stored, Spec
   };
 }
 
-function serviceCalls(manager: Manager): calls.ServiceCalls {
-  const { control } = manager;
+function serviceCalls(client: Manager): calls.ServiceCalls {
+  const { control } = client;
   const kind = kinds.serviceKind(control);
   const rollback = api.UpdateServiceRequest_Rollback.PREVIOUS;
   const rollBack = async ({ id, meta, spec, previousSpec }: api.Service) => {
@@ -77,11 +77,14 @@ function serviceCalls(manager: Manager): calls.ServiceCalls {
     };
   };
   return {
-    ...collection(manager, kind, (spec) => completeServiceSpec(manager, spec)),
-    rollBack: (idOrName) =>
-      manager.run(async () => kind.plain(await updateObject(manager, kind, idOrName, rollBack)) as Service),
-    status: (idOrName) =>
-      manager.run(async () => {
+    ...collection(client, kind, completeServiceSpec),
+    rollBack: (idOrName, options) =>
+      client.run(
+        options,
+        async (manager) => kind.plain(await updateObject(manager, kind, idOrName, rollBack)) as Service,
+      ),
+    status: (idOrName, options) =>
+      client.run(options, async (manager) => {
         const { id } = await findObject(manager, kind, idOrName);
         const { statuses } = await manager.ask((call) => control.listServiceStatuses({ services: [id] }, call));
         return toPlain(api.ListServiceStatusesResponse_ServiceStatusSchema, statuses[0]) as unknown as ServiceStatus;
@@ -112,17 +115,17 @@ function selectNodes(kind: kinds.Kind<api.Node>, filter: calls.NodeFilter): Sele
   return { filters, matches: (node) => matches(node) && (role === undefined || node.role === role) };
 }
 
-function clusterCalls(manager: Manager): calls.ClusterCalls {
-  const { control, ca } = manager;
+function clusterCalls(client: Manager): calls.ClusterCalls {
+  const { control, ca } = client.link;
   const kind = kinds.clusterKind(control);
-  const reads = reading<Cluster, api.Cluster>(manager, kind);
-  const updates = updating<Cluster, ClusterSpec, api.Cluster, api.ClusterSpec>(manager, kind);
+  const reads = reading<Cluster, api.Cluster>(client, kind);
+  const updates = updating<Cluster, ClusterSpec, api.Cluster, api.ClusterSpec>(client, kind);
   return {
-    get: () => reads.get(CLUSTER_NAME),
+    get: (options) => reads.get(CLUSTER_NAME, options),
     watch: (options) => reads.watch({}, options),
-    update: (edit) => updates.update(CLUSTER_NAME, edit),
-    rotate: (keys) =>
-      manager.run(async () => {
+    update: (edit, options) => updates.update(CLUSTER_NAME, edit, options),
+    rotate: (keys, options) =>
+      client.run(options, async (manager) => {
         const rotation = fromPlain(api.KeyRotationSchema, keys, 'keys');
         const rotated = await updateObject(manager, kind, CLUSTER_NAME, async ({ id, meta, spec }) => {
           const request = { clusterId: id, clusterVersion: meta?.version, spec, rotation };
@@ -130,16 +133,16 @@ function clusterCalls(manager: Manager): calls.ClusterCalls {
         });
         return kind.plain(rotated) as Cluster;
       }),
-    unlockKey: () =>
-      manager.run(async () => {
+    unlockKey: (options) =>
+      client.run(options, async (manager) => {
         const { unlockKey } = await manager.ask((call) => ca.getUnlockKey({}, call));
         return unlockKey.length === 0 ? undefined : formatUnlockKey(unlockKey);
       }),
   };
 }
 
-function extensionCalls(manager: Manager): calls.ExtensionCalls {
-  const { control } = manager;
+function extensionCalls(client: Manager): calls.ExtensionCalls {
+  const { control } = client;
   const plain = ({ extension }: { readonly extension?: api.Extension | undefined }) =>
     toPlain(api.ExtensionSchema, answered(extension)) as unknown as Extension;
   const checked = (id: string): string => {
@@ -148,47 +151,31 @@ function extensionCalls(manager: Manager): calls.ExtensionCalls {
   };
   const remove = (extensionId: string, call: CallOptions) => control.removeExtension({ extensionId }, call);
   return {
-    create: (spec) =>
-      manager.run(async () => {
+    create: (spec, options) =>
+      client.run(options, (manager) => {
         const request = fromPlain(api.CreateExtensionRequestSchema, spec, 'spec');
-        return plain(await manager.ask((call) => control.createExtension(request, call)));
+        const { annotations, description } = request;
+        return writeOnce(manager, {
+          what: 'the creation of an extension',
+          send: async (call) => plain(await control.createExtension(request, call)),
+          recall: async ({ objectId: id, meta }) =>
+            plain({ extension: api.create(api.ExtensionSchema, { id, meta, annotations, description }) }),
+        });
       }),
-    get: (id) =>
-      manager.run(async () =>
+    get: (id, options) =>
+      client.run(options, async (manager) =>
         plain(await manager.ask((call) => control.getExtension({ extensionId: checked(id) }, call))),
       ),
-    remove: (id) => manager.run(() => removeObject(manager, { remove }, checked(id))),
-  };
-}
-
-/** Resources whose extension is created when the first of them needs it. */
-function declaredOnDemand(manager: Manager, name: string): kinds.Complete<api.Resource, api.CreateResourceRequest> {
-  if (typeof name !== 'string' || name === '' || TABLE_NAMES.some((table) => table === name)) {
-    throw new ClientError(
-      'refused',
-      `resources: give the name of your kind, which is none of ${TABLE_NAMES.join(', ')}`,
-    );
-  }
-  const { control } = manager;
-  const kind = kinds.resourceKind(control, name);
-  const declare = (call: CallOptions) =>
-    control.createExtension({ annotations: { name } }, call).catch((error: unknown) => {
-      if (!isNameTaken(error)) throw error;
-    });
-  return {
-    ...kind,
-    create: (spec, call) =>
-      kind.create(spec, call).catch(async (error: unknown) => {
-        if (!isErrorOfKind(error, 'undeclared-kind')) throw error;
-        await declare(call);
-        return kind.create(spec, call);
-      }),
+    remove: (id, options) =>
+      client.run(options, (manager) =>
+        removeObject(manager, { name: 'extension', table: 'extension', remove }, checked(id)),
+      ),
   };
 }
 
 async function readUsage(manager: Manager): Promise<NodeUsage[]> {
   try {
-    const { nodes } = await manager.ask((call) => manager.usage.readUsage({}, call));
+    const { nodes } = await manager.ask((call) => manager.link.usage.readUsage({}, call));
     return nodes.map((node) => toPlain(api.NodeUsageSchema, node) as unknown as NodeUsage);
   } catch (error) {
     if (!isSwarmError(error, Code.UNIMPLEMENTED)) throw error;
@@ -203,8 +190,9 @@ function clockOf(manager: Manager): calls.ClientClock {
     monotonicMs: () => clock.monotonicMs(),
     sleep: async (ms, signal = NEVER) => {
       checkOptions('sleep', { ms: ms ?? null, signal });
-      using life = manager.linked(signal);
+      using life = new LinkedController(manager.signal, signal);
       await sleep(clock, ms, life.signal);
+      manager.throwIfEnded();
     },
   };
 }

@@ -26,9 +26,8 @@ export async function listObjects<M extends Stored>(
   manager: Manager,
   kind: Kind<M>,
   { filters, matches }: Selection<M>,
-  signal?: AbortSignal,
 ): Promise<M[]> {
-  return (await manager.ask((call) => kind.list(filters, call), signal)).filter(matches);
+  return (await manager.ask((call) => kind.list(filters, call))).filter(matches);
 }
 
 /** Unlike the docker command, it takes no prefix of an id: a program's `remove('a')` must not hit something else. */

@@ -7,13 +7,17 @@ import type { Manager } from './manager.js';
 import { findObject } from './reads.js';
 
 /** Adds what SwarmKit needs and the docker command would add: a mode, ids in place of names, and the files of secrets. */
-export async function completeServiceSpec(manager: Manager, spec: ServiceSpec): Promise<ServiceSpec> {
+export async function completeServiceSpec(
+  manager: Manager,
+  spec: ServiceSpec,
+  old?: ServiceSpec,
+): Promise<ServiceSpec> {
   const one = { case: 'replicated', value: create(ReplicatedServiceSchema, { replicas: 1n }) } as const;
   const mode = spec.mode.case === undefined ? one : spec.mode;
-  return { ...spec, mode, task: spec.task && (await completeTask(manager, spec.task)) };
+  return { ...spec, mode, task: spec.task && (await completeTask(manager, spec.task, old?.task)) };
 }
 
-async function completeTask(manager: Manager, task: TaskSpec): Promise<TaskSpec> {
+async function completeTask(manager: Manager, task: TaskSpec, old: TaskSpec | undefined): Promise<TaskSpec> {
   const networks = await Promise.all(
     task.networks.map(async (network, at) => {
       const { id } = await referred(manager, networkKind(manager.control), network.target, `networks[${at}].target`);
@@ -22,25 +26,38 @@ async function completeTask(manager: Manager, task: TaskSpec): Promise<TaskSpec>
   );
   const container = containerOfSpec(task);
   if (container === undefined) return { ...task, networks };
-  return { ...task, networks, runtime: { case: 'container', value: await completeContainer(manager, container) } };
+  return {
+    ...task,
+    networks,
+    runtime: { case: 'container', value: await completeContainer(manager, container, old && containerOfSpec(old)) },
+  };
 }
 
-async function completeContainer(manager: Manager, container: ContainerSpec): Promise<ContainerSpec> {
+/** A reference whose name was changed gets the id of that name, and keeps its file. */
+async function completeContainer(
+  manager: Manager,
+  container: ContainerSpec,
+  old: ContainerSpec | undefined,
+): Promise<ContainerSpec> {
   const secrets = container.secrets.map(async (secret, at): Promise<SecretReference> => {
     const { secretId, secretName, target } = secret;
     const path = `container.secrets[${at}].secretName`;
+    const isRenamed = old?.secrets.some((one) => one.secretId === secretId && one.secretName !== secretName);
     return {
       ...secret,
-      secretId: secretId || (await referred(manager, secretKind(manager.control), secretName, path)).id,
+      secretId:
+        (isRenamed ? '' : secretId) || (await referred(manager, secretKind(manager.control), secretName, path)).id,
       target: target.case === undefined ? fileNamed(secretName) : target,
     };
   });
   const configs = container.configs.map(async (config, at): Promise<ConfigReference> => {
     const { configId, configName, target } = config;
     const path = `container.configs[${at}].configName`;
+    const isRenamed = old?.configs.some((one) => one.configId === configId && one.configName !== configName);
     return {
       ...config,
-      configId: configId || (await referred(manager, configKind(manager.control), configName, path)).id,
+      configId:
+        (isRenamed ? '' : configId) || (await referred(manager, configKind(manager.control), configName, path)).id,
       target: target.case === undefined ? fileNamed(configName) : target,
     };
   });

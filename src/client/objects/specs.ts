@@ -509,7 +509,7 @@ export interface ExtensionSpec extends Annotations {
   description?: string;
 }
 
-/** An object of your own kind. Its name must differ from those of all other resources, also of other kinds. */
+/** An object of your own kind. Another kind may have the same name, unless the leader runs stock Docker. */
 export interface ResourceSpec<Payload = unknown> extends Annotations {
   /** Any JSON value. A protobuf `Any` of another program is `{ typeUrl, value }`, with the value as bytes. */
   payload: Payload;

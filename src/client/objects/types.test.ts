@@ -43,6 +43,8 @@ function fieldsOf(schema: DescMessage): DescField[] {
 
 function expectSame(name: string, schema: DescMessage): void {
   const types = declared(name);
+  // It is stored in a label.
+  if (name === 'Resource') delete types['status'];
   const expected = fieldsOf(schema).map((field) => {
     const item = itemType(field, /(\w+)(\[\]|>)?$/.exec(types[plainName(field)] ?? '')?.[1]);
     const wrapped: Partial<Record<DescField['fieldKind'], string>> = {

@@ -107,7 +107,7 @@ export interface Task extends Stored, Required<Annotations> {
   spec: TaskSpec;
   specVersion?: number;
   serviceId: string;
-  /** The number of the replica. It is 0 for a global service. */
+  /** The number of the replica, from 1, but from 0 in a job. It is 0 for a global service. */
   slot: number;
   /** Empty until the scheduler has chosen a node. */
   nodeId: string;
@@ -320,9 +320,21 @@ export interface Extension extends Stored, Required<Annotations> {
 }
 
 /** An object of your own kind, which the managers store and replicate, and otherwise leave alone. */
-export interface Resource<Payload = unknown> extends Stored, Required<Annotations> {
+export interface Resource<Payload = unknown, Status = unknown> extends Stored, Required<Annotations> {
   kind: string;
   payload: Payload;
+  /** Absent until a controller has been called for it. */
+  status?: ResourceStatus<Status>;
+}
+
+/** What has come of the calls of a controller's function. */
+export interface ResourceStatus<Status = unknown> {
+  /** What it has last returned, as JSON. */
+  value?: Status;
+  /** The message of its error, if the last call has failed. */
+  error?: string;
+  /** False from an update of the resource until a call with the new payload has ended. */
+  isCurrent: boolean;
 }
 
 /** A piece of a task's output, usually one line. */
@@ -335,7 +347,7 @@ export interface LogMessage {
   /** The data as UTF-8, without the line break at its end. */
   text: string;
   data: Uint8Array;
-  /** What the log driver has added. */
+  /** What the log driver has added. Stored lines have none. */
   attrs: Record<string, string>;
 }
 

@@ -1,4 +1,4 @@
-import { WatchActionKind, type WatchMessage } from '../../api/index.js';
+import { encodedLength, WatchActionKind, WatchMessageSchema, type WatchMessage } from '../../api/index.js';
 import {
   backOffMs,
   canceled,
@@ -20,6 +20,7 @@ const ALL_ACTIONS: number =
 
 /** With more changes waiting for the user, the stream is not read. The manager's queue and then its log keep the rest. */
 const WAITING_CHANGES_MAX = 10_000;
+const WAITING_BYTES_MAX = 16 * 2 ** 20;
 
 /**
  * How often a manager may answer that it has not got as far as the watch: about half a minute. One that has restarted
@@ -49,6 +50,8 @@ export class ObjectWatch<M extends Stored, T extends Versioned> {
   /** Attempts since a stream last worked. */
   #failures = 0;
   #aheadAnswers = 0;
+  /** The encoded size of the messages whose changes wait for the user. */
+  #waitingBytes = 0;
 
   constructor(manager: Manager, kind: Kind<M>, selection: Selection<M>) {
     this.#manager = manager;
@@ -57,19 +60,26 @@ export class ObjectWatch<M extends Stored, T extends Versioned> {
   }
 
   /** The stream is read in the background, so that a slow user gets the newest state, and not each old one in turn. */
-  async *events(periodMs: number | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent<T>> {
-    const { clock } = this.#manager;
+  async *events(periodMs?: number): AsyncGenerator<WatchEvent<T>> {
+    const { clock, signal } = this.#manager;
     using life = new LinkedController(signal);
-    const following = this.#follow(life.signal).catch((error: unknown) => life.abort(error));
+    const manager = this.#manager.with({ signal: life.signal });
+    const following = this.#follow(manager).catch((error: unknown) => life.abort(error));
     try {
       let dueMs: number | undefined;
+      let unconfirmed = 0;
       for (;;) {
-        life.signal.throwIfAborted();
-        if (this.#objects.hasNews || clock.monotonicMs() >= (dueMs ?? Infinity)) {
+        const isDue = !this.#objects.hasNews && clock.monotonicMs() >= (dueMs ?? Infinity);
+        const isConfirmed = isDue && (await this.#confirm(manager));
+        manager.throwIfEnded();
+        if (isConfirmed || this.#objects.hasNews) {
+          this.#waitingBytes = 0;
           this.#taken.notify();
           yield this.#objects.take();
+          unconfirmed = 0;
           dueMs = periodMs === undefined ? undefined : clock.monotonicMs() + periodMs;
         } else {
+          if (isDue) dueMs = clock.monotonicMs() + backOffMs(++unconfirmed, RETRY_BACK_OFF);
           await this.#arrived.waitUntil(clock, dueMs, life.signal);
         }
       }
@@ -79,41 +89,60 @@ export class ObjectWatch<M extends Stored, T extends Versioned> {
     }
   }
 
-  async #follow(signal: AbortSignal): Promise<never> {
-    for (;;) {
-      try {
-        await this.#readStream(signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        if (!isSwarmError(error) || FINAL_CODES.includes(error.code)) throw error;
-        if (this.#isPositionLost(error)) this.#position = undefined;
-        if (this.#failures === 0)
-          this.#manager.note(`the watch of each ${this.#kind.name} reconnects: ${error.message}`);
-      }
-      await this.#manager.pause(backOffMs(++this.#failures, RETRY_BACK_OFF), signal);
+  /** Whether the leader has the same objects. A stream is silent also when its manager is cut off or lags behind. */
+  async #confirm(manager: Manager): Promise<boolean> {
+    try {
+      const listed = await listObjects(manager, this.#kind, this.#selection);
+      return this.#objects.areExactly(
+        listed.map(({ id, meta }) => ({ id, version: Number(meta?.version?.index ?? 0) })),
+      );
+    } catch (error) {
+      if (isFinal(error)) throw error;
+      return false;
     }
   }
 
-  async #readStream(signal: AbortSignal): Promise<void> {
+  async #follow(manager: Manager): Promise<never> {
+    for (;;) {
+      try {
+        await this.#readStream(manager);
+      } catch (error) {
+        manager.signal.throwIfAborted();
+        if (!isSwarmError(error) || isFinal(error)) throw error;
+        if (this.#isPositionLost(error)) this.#position = undefined;
+        if (this.#failures === 0)
+          manager.link.note(`the watch of each ${this.#kind.name} reconnects: ${error.message}`);
+      }
+      await manager.pause(backOffMs(++this.#failures, RETRY_BACK_OFF));
+    }
+  }
+
+  async #readStream(manager: Manager): Promise<void> {
+    const { signal } = manager;
     // Without filters, because the manager would not send the update with which an object ceases to fit them.
     const entries = [{ kind: this.#kind.name, action: ALL_ACTIONS }];
     const index = this.#position;
     const request = index === undefined ? { entries } : { entries, resumeFrom: { index } };
     let isFirst = true;
-    for await (const message of this.#manager.watch.watch(request, { signal })) {
+    for await (const message of manager.link.watch.watch(request, { signal })) {
       // The first message only says that every later change will come. Ours have their place in the log in it.
-      if (isFirst && index === undefined) await this.#list(signal);
+      if (isFirst && index === undefined) await this.#list(manager);
+      const waitingBefore = this.#objects.waitingChanges;
       this.#apply(message);
+      if (this.#objects.waitingChanges > waitingBefore)
+        this.#waitingBytes += encodedLength(WatchMessageSchema, message);
       isFirst = false;
       this.#failures = 0;
       this.#aheadAnswers = 0;
       if (this.#objects.hasNews) this.#arrived.notify();
-      while (this.#objects.waitingChanges > WAITING_CHANGES_MAX) await this.#taken.wait(signal);
+      while (this.#objects.waitingChanges > WAITING_CHANGES_MAX || this.#waitingBytes > WAITING_BYTES_MAX) {
+        await this.#taken.wait(signal);
+      }
     }
   }
 
-  async #list(signal: AbortSignal): Promise<void> {
-    const listed = await listObjects(this.#manager, this.#kind, this.#selection, signal);
+  async #list(manager: Manager): Promise<void> {
+    const listed = await listObjects(manager, this.#kind, this.#selection);
     this.#objects.replace(listed.map((object) => this.#plain(object)));
   }
 
@@ -140,4 +169,8 @@ export class ObjectWatch<M extends Stored, T extends Versioned> {
     // A stock manager has no code for a compacted log.
     return error.code === Code.OUT_OF_RANGE || (error.code === Code.UNKNOWN && !lacksLeader(error));
   }
+}
+
+function isFinal(error: unknown): boolean {
+  return !isSwarmError(error) || FINAL_CODES.includes(error.code);
 }

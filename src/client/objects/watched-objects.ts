@@ -38,6 +38,11 @@ export class WatchedObjects<T extends Versioned> {
     return this.#objects.has(id);
   }
 
+  areExactly(listed: readonly Versioned[]): boolean {
+    const objects = this.#objects;
+    return listed.length === objects.size && listed.every(({ id, version }) => objects.get(id)?.version === version);
+  }
+
   /** Takes a complete list. Its versions may be lower than before, if the swarm was restored from a backup. */
   replace(listed: readonly T[]): void {
     this.#hasGap = this.isListed;

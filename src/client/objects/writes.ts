@@ -1,9 +1,10 @@
-// Writes that take effect at most once, although a request is sent again when its answer is lost with the leader.
 import { isDeepStrictEqual } from 'node:util';
 
+import type { Receipt } from '../../api/index.js';
 import { backOffMs, Code, ignoreMissing, isSwarmError, SwarmError } from '../../base/index.js';
 import { isErrorOfKind, type CallOptions } from '../../rpc/index.js';
 import { ClientError } from '../types.js';
+import { writeOnce } from './attempts.js';
 import type { Creatable, Removable, Stored, WithSpec } from './kinds.js';
 import type { Manager } from './manager.js';
 import { findObject } from './reads.js';
@@ -20,21 +21,15 @@ export interface Update<M, Spec> {
   readonly send: (call: CallOptions) => Promise<M | undefined>;
 }
 
-export async function createObject<M extends Stored, Spec extends object>(
+export function createObject<M extends Stored, Spec extends object>(
   manager: Manager,
   kind: Creatable<M, Spec>,
   spec: Spec,
 ): Promise<M> {
-  return manager.ask(async (call, isRepeated) => {
-    try {
-      return answered(await kind.create(spec, call));
-    } catch (error) {
-      if (!isRepeated || !isNameTaken(error)) throw error;
-      const found = await findObject(manager, kind, String(toPlain(kind.specSchema, spec)['name']));
-      if (isSameSpec(kind, kind.specOf(found), spec)) return found;
-      const doubt = 'this call may have created it, in an attempt whose answer was lost';
-      throw new SwarmError(Code.ALREADY_EXISTS, `${kind.name} ${kind.nameOf(found)} already exists: ${doubt}`);
-    }
+  return writeOnce(manager, {
+    what: `the creation of a ${kind.name}`,
+    send: async (call) => answered(await kind.create(spec, call)),
+    recall: (receipt) => recalled(manager, kind, receipt, spec),
   });
 }
 
@@ -49,39 +44,52 @@ export async function updateObject<M extends Stored, Spec extends object>(
   for (let conflicts = 1; conflicts <= CONFLICTS_MAX; conflicts++) {
     const update = await decide(object);
     if (update === undefined) return object;
-    let mayHaveArrived = false;
     try {
-      return await manager.ask(async (call, isRepeated) => {
-        mayHaveArrived = isRepeated;
-        return answered(await update.send(call));
+      return await writeOnce(manager, {
+        what: `the update of ${kind.name} ${idOrName}`,
+        send: async (call) => answered(await update.send(call)),
+        recall: (receipt) => recalled(manager, kind, receipt, update.spec),
       });
     } catch (error) {
       if (!isErrorOfKind(error, 'stale-version')) throw error;
     }
     await manager.pause(backOffMs(conflicts, CONFLICT_BACK_OFF));
-    const before = kind.specOf(object);
     object = await findObject(manager, kind, object.id);
-    if (!mayHaveArrived || isSameSpec(kind, kind.specOf(object), before)) continue;
-    // The conflict may be with this update itself, which must not be applied a second time.
-    if (isSameSpec(kind, kind.specOf(object), update.spec)) return object;
-    const doubt =
-      'the answer to the update was lost, and it has changed since: read it to see whether the update is in it';
-    throw new ClientError('conflict', `${kind.name} ${idOrName}: ${doubt}`);
   }
   const text = `${kind.name} ${idOrName} was not updated: others changed it ${CONFLICTS_MAX} times meanwhile`;
   throw new ClientError('conflict', text);
 }
 
-export async function removeObject<M extends Stored>(
+export async function removeObject(
   manager: Manager,
-  kind: Pick<Removable<M>, 'remove'>,
+  { name, table, remove }: Pick<Removable<Stored>, 'name' | 'table' | 'remove'>,
   id: string,
-  force = false,
+  { force = false, version }: { readonly force?: boolean | undefined; readonly version?: number | undefined } = {},
 ): Promise<void> {
-  await manager.ask((call, isRepeated) => {
-    const removal = kind.remove(id, call, force);
-    return isRepeated ? removal.catch(ignoreMissing) : removal;
-  });
+  try {
+    await writeOnce<unknown>(manager, {
+      what: `the removal of ${name} ${id}`,
+      send: (call) => remove(id, call, force),
+      recall: async () => undefined,
+      unchanged: version === undefined ? undefined : { table, id, version: BigInt(version) },
+    });
+  } catch (error) {
+    if (!isErrorOfKind(error, 'stale-version')) throw error;
+    throw new ClientError('conflict', `${name} ${id} was not removed: it no longer has the version ${version}`);
+  }
+}
+
+/** The object as a write has left it. What the managers add to a spec, such as addresses, may be newer. */
+async function recalled<M extends Stored, Spec extends object>(
+  manager: Manager,
+  kind: WithSpec<M, Spec>,
+  { objectId: id, meta }: Receipt,
+  spec: Spec | undefined,
+): Promise<M> {
+  const present = await manager.ask((call) => kind.get(id, call)).catch(ignoreMissing);
+  if (present !== undefined && present.meta?.version?.index === meta?.version?.index) return present;
+  const object = { ...kind.withSpec(present, spec), id, meta };
+  return kind.asWatched?.(object) ?? object;
 }
 
 export function isSameSpec(

@@ -3,9 +3,11 @@ import { describe, expect, test } from 'vitest';
 
 import * as api from '../../api/index.js';
 import { withLabels } from '../../api/index.js';
-import { Code, errorText, isSwarmError, NEVER } from '../../base/index.js';
+import { Code, errorText, featureLog, isSwarmError, NEVER, SILENT_LOGGER } from '../../base/index.js';
 import { MARKER, plantMarkers, QUOTING_ERROR } from '../../dashboard/marked-swarm.test-helper.js';
 import { DEPLOYMENT_KIND, deploymentResource, deploymentsIn } from '../../features/stacks/model/index.js';
+import { coordinationParts } from '../../features/coordination/manager/service.js';
+import { headersOf } from '../../features/coordination/model/write-terms.js';
 import { variablesService } from '../../features/variables/manager/service.js';
 import { bindService, createClient, LocalChannel, type RpcChannel } from '../../rpc/index.js';
 import { SeededRandom } from '../../sim/index.js';
@@ -120,11 +122,11 @@ describe('the control connection', () => {
       if (answer !== undefined) answers.set(method.name, answer);
     }
     expect([...answers.keys()].sort().join(' ')).toBe(
-      'Check CheckService ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
+      'Check CheckManagers CheckService ExplainTask GetConfig GetNetwork GetNode GetResource GetSecret GetService GetTask GetVolume HasRepository ListClusters ' +
         `ListConfigs ListCopies ListData ${role === 'deploy' ? 'ListInventory ' : ''}` +
         'ListNetworks ListNodes ListResources ListSecrets ListServiceStatuses ListServices ' +
         'ListTasks ListVolumes ReadChart ReadProxy ReadTimeline ReadUsage ReadUsageHistory ' +
-        `${role === 'view' ? 'SearchLogs ' : ''}SubscribeLogs`,
+        `${role === 'view' ? 'SearchLogs' : 'SettleWrite'} SubscribeLogs`,
     );
     // Only the labels of services, which proxies need.
     const markers = textOf([...answers.values()]).match(/MARKER[\w-]*/g);
@@ -169,6 +171,25 @@ describe('the control connection', () => {
     await expect(done(view.readVariables({ stack: 'shop' }, CALL))).rejects.toThrow('needs the role deploy');
     await expect(done(deploy.updateVariables(request('COMPOSE_FILE'), CALL))).rejects.toThrow('needs the role admin');
     expect(await world.audit('deploy')).toEqual(['variables update shop: ok', 'variables update shop: refused']);
+  });
+
+  test('tells deploy what has become of a write, and gives it no lease', async () => {
+    await using run = await start();
+    const { world, as, done } = run;
+    const deps = { store: world.swarm.store, clock: world.clock, random: new SeededRandom(7) };
+    const log = featureLog(undefined, 'coordination', SILENT_LOGGER);
+    const createConfig = createClient(api.Control, world.swarm.channel).createConfig;
+    world.offered = [bindService(api.Control, { createConfig }), ...coordinationParts({ ...deps, log }).services];
+    const [deploy, view] = [createClient(api.Coordination, as('deploy')), createClient(api.Coordination, as('view'))];
+    const attempt = { writer: 'w'.repeat(25), attempt: 1 };
+    const spec = { annotations: { name: 'shop_settings', labels: inStack('shop') }, data: new Uint8Array([1]) };
+    await done(
+      createClient(api.Control, as('deploy')).createConfig({ spec }, { ...CALL, headers: headersOf(attempt) }),
+    );
+    expect((await done(deploy.settleWrite(attempt, CALL))).isApplied).toBe(true);
+    await expect(done(view.settleWrite(attempt, CALL))).rejects.toThrow('needs the role deploy');
+    const lease = { name: 'a', holder: 'a', ttlMs: 1_000 };
+    await expect(done(deploy.takeLease(lease, CALL))).rejects.toThrow('needs the role admin');
   });
 
   test('shows deploy the records and revisions of its own stack in full', async () => {

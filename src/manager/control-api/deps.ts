@@ -16,6 +16,8 @@ import type {
 } from '../../api/index.js';
 import { Code, SwarmError, orAborted, type Clock, type Logger, type Random } from '../../base/index.js';
 import type { RaftGroup } from '../../consensus/group/index.js';
+import { underTerms } from '../../features/coordination/model/under-terms.js';
+import { termsIn } from '../../features/coordination/model/write-terms.js';
 import type { CallContext, ServiceHandlers } from '../../rpc/index.js';
 import type { Objects, ReadTransaction, Store, TableName, WriteTransaction } from '../../store/index.js';
 import { notFound } from './errors.js';
@@ -135,9 +137,11 @@ export type Handlers<K extends keyof ServiceHandlers<typeof Control>> = Required
   Pick<ServiceHandlers<typeof Control>, K>
 >;
 
-/** Runs a transaction. Stops waiting for its commit when the call is aborted. */
+/** Runs a transaction, under the terms that the call names. Stops waiting for its commit when the call is aborted. */
 export function commit<T>(control: ControlContext, call: CallContext, change: (tx: WriteTransaction) => T): Promise<T> {
-  return orAborted(control.store.update(change), call.signal);
+  const terms = termsIn(call.headers);
+  const whole = (tx: WriteTransaction): T => (terms ? underTerms(tx, control.random, terms, change) : change(tx));
+  return orAborted(control.store.update(whole), call.signal);
 }
 
 /** The object that a request names. NotFound if there is none. */

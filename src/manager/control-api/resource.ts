@@ -1,8 +1,16 @@
 import type { Any } from '@bufbuild/protobuf/wkt';
 
-import { create, ResourceSchema, type Annotations, type Resource, type Version } from '../../api/index.js';
+import {
+  create,
+  nameWithKind,
+  ResourceSchema,
+  type Annotations,
+  type Resource,
+  type Version,
+} from '../../api/index.js';
 import { invalid, newId } from '../../base/index.js';
-import { by } from '../../store/index.js';
+import { termsIn } from '../../features/coordination/model/write-terms.js';
+import { by, type ReadTransaction } from '../../store/index.js';
 import { commit, required, written, type ControlContext, type Handlers } from './deps.js';
 import { alreadyExists } from './errors.js';
 import { anyChoice, choice, commonChoices, hasLabels, oneOf, passing } from './filters.js';
@@ -58,10 +66,10 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
       });
       return await commit(control, call, (tx) => {
         if (tx.find('extension', by.name(kind)).length === 0) throw invalid(`Kind ${kind} is not registered`);
-        if (tx.find('resource', by.name(name)).length > 0) {
-          throw alreadyExists(`A resource with name ${name} already exists`);
-        }
-        tx.create('resource', resource);
+        // Only our client names terms. SwarmKit's would not find the resource under another name.
+        const stored = freeName(tx, kind, name, termsIn(call.headers) !== undefined);
+        if (stored === undefined) throw alreadyExists(`A resource with name ${name} already exists`);
+        tx.create('resource', { ...resource, annotations: { ...annotations, name: stored } });
         return { resource: written(tx, 'resource', id) };
       });
     },
@@ -74,6 +82,16 @@ function changingHandlers(control: ControlContext): Handlers<'updateResource' | 
       return {};
     },
   };
+}
+
+/** The name under which a new resource is stored; undefined if its name is taken. */
+function freeName(tx: ReadTransaction, kind: string, name: string, mayAddKind: boolean): string | undefined {
+  const longer = nameWithKind(kind, name);
+  if (tx.find('resource', by.name(longer)).length > 0) return undefined;
+  const [holder] = tx.find('resource', by.name(name));
+  const looksLonger = name.startsWith(nameWithKind(kind, ''));
+  if (mayAddKind && (looksLonger || (holder !== undefined && holder.kind !== kind))) return longer;
+  return holder === undefined ? name : undefined;
 }
 
 /** Replaces the fields that are given. Unlike for other objects, a stale version is InvalidArgument, as in SwarmKit. */

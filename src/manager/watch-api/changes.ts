@@ -1,4 +1,12 @@
-import { StoreActionKind, WatchActionKind, type StoreAction, type WatchMessage } from '../../api/index.js';
+import {
+  encodedLength,
+  ResourceSchema,
+  ServiceSchema,
+  StoreActionKind,
+  WatchActionKind,
+  type StoreAction,
+  type WatchMessage,
+} from '../../api/index.js';
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type { ObjectEvent } from '../../store/index.js';
 import type { WatchMessageSchema } from '../../api/index.js';
@@ -24,6 +32,13 @@ const OF_LOG = new Map<StoreActionKind, WatchActionKind>([
 export function changeOf(event: ObjectEvent): WatchedChange {
   const { kind, table, object } = event;
   return { action: OF_EVENT[kind], table, object, ...(kind === 'update' ? { oldObject: event.oldObject } : {}) };
+}
+
+/** About how much memory a waiting event holds. The other kinds are small, or share their large parts, as tasks do. */
+export function bytesOf({ table, object }: ObjectEvent): number {
+  if (table === 'resource') return encodedLength(ResourceSchema, object);
+  if (table === 'config' || table === 'secret') return object.spec?.data.length ?? 0;
+  return table === 'service' ? encodedLength(ServiceSchema, object) : 0;
 }
 
 /** Converts the log's actions to changes. Omits actions without an object. */

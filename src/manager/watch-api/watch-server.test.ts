@@ -3,6 +3,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 
 import {
+  SecretSchema,
   StoreSnapshotSchema,
   Watch,
   WatchActionKind,
@@ -206,6 +207,19 @@ describe('watching', () => {
     expect(replica.server.watchers).toBe(1);
     await fast.end();
     await vi.waitFor(() => expect(replica.server.watchers).toBe(0));
+  });
+
+  it('ends the stream of a reader for which few but large changes wait', async () => {
+    const cluster = new Cluster();
+    const replica = cluster.replica();
+    const slow = await replica.watch(ALL);
+    const data = new Uint8Array(2 ** 20);
+    for (let at = 0; at < 34; at++) {
+      const spec = { annotations: { name: `s${at}` }, data };
+      cluster.write((tx) => tx.create('secret', create(SecretSchema, { id: `s${at}`, spec })));
+      replica.apply();
+    }
+    expect(await failure(slow.next())).toEqual([Code.RESOURCE_EXHAUSTED, expect.stringContaining('not read fast')]);
   });
 
   it('is refused above the maximum number of streams', async () => {

@@ -3,11 +3,14 @@ import { bindService, type BoundService, type CallContext } from '../../rpc/inde
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { Code, isSwarmError, SwarmError } from '../../base/index.js';
 import type { Store, Subscription } from '../../store/index.js';
-import { changeOf, loggedChanges, messagesOf } from './changes.js';
+import { bytesOf, changeOf, loggedChanges, messagesOf } from './changes.js';
 import { selectionOf, type Selection, type WatchedChange } from './selection.js';
 
 /** Default number of events that may wait for one reader: some seconds of a busy cluster. */
 const QUEUE_MAX = 65_536;
+
+/** The same in bytes. */
+const QUEUE_BYTES_MAX = 32 * 2 ** 20;
 
 /** Maximum number of streams at the same time. Every change is offered to each of them. */
 const WATCHERS_MAX = 1_000;
@@ -94,6 +97,7 @@ export class WatchServer {
       tables: selection.tables,
       filter: (event) => selection.matches(changeOf(event)),
       queueMax: this.#queueMax,
+      bytes: { max: QUEUE_BYTES_MAX, of: bytesOf },
     });
     // The subscription delivers everything newer than this.
     const upTo = store.version;

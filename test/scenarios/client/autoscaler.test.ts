@@ -124,7 +124,7 @@ it('goes on under a new leader', async () => {
   await world.create();
   world.load = 0.38;
   await world.pass(1.2);
-  world.cluster.crash(world.cluster.leader!, 'process');
+  world.cluster.crash(world.cluster.leader!, 'machine');
   await world.cluster.until(() => world.changes.length > 0, 3 * MINUTE_MS, 'the change');
   expect(world.texts).toEqual(['2 -> 4']);
 });

@@ -41,6 +41,13 @@ it('refuses wrong arguments by name, and changes nothing', async () => {
     ['watch: periodMs must be a number above 0', ({ nodes }) => first(nodes.watch({}, { periodMs: 0 }))],
     ['logs: give a service', (client) => first(client.logs({}))],
     ['resources: give the name of your kind', async (client) => client.resources('service')],
+    ['options: there is no option timeout,', ({ services }) => services.get('web', { timeout: 1 } as never)],
+    ['remove: version must be', ({ services }) => services.remove('web', { version: -1 })],
+    ['run must be a function', (client) => client.lead('a', undefined as never)],
+    ['the name of a lease must have 1 to 256', (client) => client.lead('', () => 0)],
+    ['lead: ttlMs must be', (client) => client.lead('a', () => 0, { ttlMs: 5 })],
+    ['a controller of services needs a name', (client) => client.control('service', () => 0)],
+    ['resources: give the name of your kind', (client) => client.control('task', () => 0)],
     ['sleep: ms must be', ({ clock }) => clock.sleep(Number.NaN)],
   ];
   for (const [text, call] of cases) await expect(cluster.wait(call(swarm))).rejects.toEqual(failure('refused', text));
@@ -53,7 +60,7 @@ it('ends calls, watches and pauses when it is closed', async () => {
   const { cluster, swarm } = await startSwarm({ seed: 1 });
   const waiting = Promise.allSettled([swarm.clock.sleep(1e9), Array.fromAsync(swarm.nodes.watch())]);
   await cluster.step(100);
-  swarm.close();
+  await swarm.close();
   const closed = { status: 'rejected', reason: failure('refused', 'the client is closed') };
   expect(await cluster.wait(waiting)).toEqual([closed, closed]);
   await expect(swarm.nodes.list()).rejects.toEqual(closed.reason);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 
-import { ClientError, type Client, type Resource } from '../../../src/client/index.js';
+import { ClientError, type Client, type Resource, type WatchEvent } from '../../../src/client/index.js';
 import { simulatedClient, type SimCluster } from '../../../src/simulation.js';
 import { restart, startSwarm, Watcher } from './swarm.js';
 
@@ -122,4 +122,52 @@ it('gives a slow controller the newest state with all changes, repeats it each p
   const reason = new ClientError('refused', 'enough');
   stop.abort(reason);
   expect(await cluster.wait(ended)).toBe(reason);
+});
+
+it('repeats its objects only while the leader confirms them', async () => {
+  const { cluster } = await startSwarm({ seed: 1 }, 3);
+  const [follower, ...others] = cluster.serving.toSorted((a) => (a === cluster.leader ? 1 : -1));
+  const watcher = new Watcher(
+    simulatedClient(cluster, follower).resources<number>('counter').watch({}, { periodMs: 1_000 }),
+  );
+  await settled(cluster, watcher);
+  cluster.network.partition(
+    [follower!.host],
+    others.map(({ host }) => host),
+  );
+  await cluster.step(100);
+  const count = watcher.events.length;
+  expect(count).toBeGreaterThan(3);
+  await cluster.step(5_000);
+  await cluster.wait(simulatedClient(cluster).resources('counter').create({ name: 'a', payload: 0 }));
+  await cluster.step(40_000);
+  cluster.network.heal();
+  await cluster.step(20_000);
+  expect(watcher.events.length).toBeGreaterThan(count + 3);
+  expect(watcher.events.slice(count).filter(({ objects }) => objects.length === 0)).toEqual([]);
+});
+
+it('holds a limited number of bytes for a loop that does not read, and loses no change', async () => {
+  const { cluster, swarm } = await startSwarm({ seed: 1 });
+  const texts = swarm.resources<string>('text');
+  await cluster.wait(texts.create({ name: 'a', payload: '' }));
+  const events = texts.watch()[Symbol.asyncIterator]();
+  await cluster.wait(events.next());
+  for (let count = 0; count < 24; count++)
+    await cluster.wait(texts.update('a', () => ({ name: 'a', payload: String(count).padEnd(2 ** 20) })));
+  const taken = async () => ((await cluster.wait(events.next())).value as WatchEvent<unknown>).changes.length;
+  expect(await taken()).toBe(16);
+  await cluster.step(1_000);
+  expect(await taken()).toBe(8);
+});
+
+it('returns while a call of next waits', async () => {
+  const { cluster, swarm } = await startSwarm({ seed: 1 });
+  const events = swarm.configs.watch()[Symbol.asyncIterator]();
+  await cluster.wait(events.next());
+  const waiting = events.next();
+  expect(await cluster.wait(Promise.all([waiting, events.return?.()]), 100)).toMatchObject([
+    { done: true },
+    { done: true },
+  ]);
 });

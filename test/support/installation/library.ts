@@ -15,8 +15,10 @@ export async function compileLibraryFiles(project: string): Promise<void> {
   const installed = `${project}/node_modules/swarmkit-ts`;
   const [readme = ''] = blocksOf(`${installed}/README.md`, 'ts');
   const guide = `${installed}/docs/start/library.md`;
-  const files = new Map(blocksOf(guide, 'ts').map((code) => [/^\/\/ (\S+)/.exec(code)?.[1] ?? '', code]));
-  expect([...files.keys()]).toEqual(words('swarm.ts executor.ts executor.test.ts controller.ts simulation.test.ts'));
+  const files = guideFiles(installed);
+  expect([...files.keys()]).toEqual(
+    words('swarm.ts executor.ts executor.test.ts timer.ts controller.ts simulation.test.ts'),
+  );
   for (const [name, code] of files.set('readme.ts', readme)) writeFileSync(`${project}/${name}`, code);
   for (const name of EXAMPLES) copyFileSync(`${installed}/examples/${name}`, `${project}/${name}`);
 
@@ -24,6 +26,12 @@ export async function compileLibraryFiles(project: string): Promise<void> {
   await compile(project, [...words(flags), ...files.keys()]);
   // Only the simulation's types need that flag.
   await compile(project, [...words(flags).filter((flag) => flag !== '--skipLibCheck'), ...EXAMPLES]);
+}
+
+/** The blocks of the guide in a checkout or an installed package, by the names in their first lines. */
+export function guideFiles(root: string): Map<string, string> {
+  const blocks = blocksOf(`${root}/docs/start/library.md`, 'ts');
+  return new Map(blocks.map((code) => [/^\/\/ (\S+)/.exec(code)?.[1] ?? '', code]));
 }
 
 async function compile(project: string, args: readonly string[]): Promise<void> {

@@ -2,6 +2,7 @@ import { ABILITY_LABEL_PREFIX, ATTACHMENT_LABEL_PREFIX } from '../../../api/inde
 import { alerts } from '../../alerts/feature.js';
 import { automation } from '../../automation/feature.js';
 import { backups } from '../../backups/feature.js';
+import { coordination } from '../../coordination/feature.js';
 import { data } from '../../data/feature.js';
 import { devices } from '../../devices/feature.js';
 import { disks } from '../../disks/feature.js';
@@ -54,6 +55,7 @@ export const LOWER_FEATURES: readonly Feature[] = [
   proxy,
   tunnels,
   usage,
+  coordination,
 ];
 
 /** Every label of ours. */

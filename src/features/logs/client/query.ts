@@ -26,6 +26,8 @@ export interface LogTarget {
 
 export interface LogQuery extends LogTarget, Criteria {
   readonly follow: boolean;
+  /** Whose new lines are followed, if that may be more than `selector` can name. */
+  readonly followed?: { readonly serviceIds: string[]; readonly taskIds: string[]; readonly nodeIds: string[] };
   /** The number of last lines of each replica, or of each task if tasks are selected; undefined for all. */
   readonly tail: bigint | undefined;
 }

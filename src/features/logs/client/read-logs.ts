@@ -32,14 +32,14 @@ export async function* readLogs(
   const search = needsSearch ? new SearchedHistory(connection, sources, query, report) : undefined;
   const history = search ?? new ContainerHistory(connection, sources, query, report);
   yield* history.read(marks);
-  if (!query.follow || isEmpty(query.selector)) {
+  if (!query.follow || (query.followed === undefined && isEmpty(query.selector))) {
     if (history.failure !== undefined) throw history.failure;
     return;
   }
   if (history.failure !== undefined) await report({ kind: 'gap', text: history.failure.message });
   const { logs, clock, signal } = connection;
   const subscribe = (request: SubscribeLogsRequest) => logs.subscribeLogs(request, { signal });
-  const request = { selector: query.selector, options: followOptions(query, marks, startMs) };
+  const request = { selector: query.followed ?? query.selector, options: followOptions(query, marks, startMs) };
   for await (const lines of subscribedLines(subscribe, request, clock, signal)) {
     const selected = search === undefined ? lines : await search.select(lines);
     yield selected.filter((line) => marks.isNew(line));

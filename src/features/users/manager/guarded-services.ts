@@ -2,6 +2,7 @@ import type { DescService, Message } from '@bufbuild/protobuf';
 
 import {
   Control,
+  Coordination,
   Data,
   Deployments,
   Explain,
@@ -29,6 +30,7 @@ import {
   type RpcClient,
 } from '../../../rpc/index.js';
 import { actionOf } from '../../audit/manager/index.js';
+import { onlyTerms } from '../../coordination/model/write-terms.js';
 import type { Guard } from './guard.js';
 import { guardedControl, guardedExplain, guardedRemovalCheck, guardedTunnels } from './guarded-clients.js';
 import { guardedDeployments, withUserName, type PlanRefused } from './guarded-deployments.js';
@@ -46,7 +48,7 @@ type Calls = Readonly<Record<string, ((request: unknown, options: CallOptions) =
 
 /**
  * The control socket's services for a user with the role view or deploy. Calls that are not listed are refused, and
- * none passes on the user's metadata.
+ * none passes on any of the user's metadata but the terms of a write.
  */
 export function guardedServices(
   offered: readonly BoundService[],
@@ -57,6 +59,13 @@ export function guardedServices(
     [service as DescService, choose(createClient(service, channel)) as Calls] as const;
   const allowed = new Map([
     entry(Control, () => withHiddenLogins(guardedControl(guard), guard)),
+    entry(Coordination, ({ checkManagers, settleWrite }) => ({
+      checkManagers,
+      settleWrite: async (request, options) => {
+        await guard.allow(() => undefined, options);
+        return settleWrite(request, options);
+      },
+    })),
     entry(Logs, (all) => guardedLogs(all, guard)),
     entry(StoredLogs, (all) => guardedSearches(all, guard)),
     entry(Tunnels, (all) => guardedTunnels(all, guard)),
@@ -84,10 +93,10 @@ export function guardedServices(
     entry(Health, ({ check }) => ({ check })),
   ]);
   return offered.map((bound) =>
-    mapHandlers(bound, (_handler, method) => (request, { signal }) => {
+    mapHandlers(bound, (_handler, method) => (request, { signal, headers }) => {
       const call = allowed.get(bound.service)?.[method.localName];
       if (call === undefined) throw needsRole(guard.user, actionOf(method), 'admin');
-      return call(request, { signal });
+      return call(request, { signal, headers: onlyTerms(headers) });
     }),
   );
 }

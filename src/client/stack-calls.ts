@@ -1,5 +1,5 @@
 import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName } from '../api/index.js';
-import { LinkedController, NEVER, oneLine, printable, type Clock } from '../base/index.js';
+import { oneLine, printable, type Clock } from '../base/index.js';
 import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
 import { openToolchain } from '../features/compose/client/toolchain.js';
 import { Connection } from '../features/connection.js';
@@ -25,9 +25,7 @@ import { refuseTooOldManager } from '../features/manager-release.js';
 import { deployTools } from '../platform/client/deploy-tools.js';
 import { readFileUpTo } from '../platform/storage/user-paths.js';
 import type { RpcChannel } from '../rpc/index.js';
-import type { ObjectCalls } from './objects/calls.js';
-import { Manager } from './objects/manager.js';
-import { objectCalls } from './objects/object-calls.js';
+import type { SignalOptions } from './objects/calls.js';
 import { checkOptions } from './options.js';
 import { readStackFile } from './stack-file/read-stack-file.js';
 import { composeNotes } from './text/compose-notes.js';
@@ -37,7 +35,6 @@ import { transferLines, type PushWriter } from './text/transfers.js';
 import {
   ClientError,
   type ChangeOptions,
-  type Client,
   type ConnectOptions,
   type Deployment,
   type DeployOptions,
@@ -52,43 +49,16 @@ import { clientErrorOf, deploymentOf, findingOf, planOf, rollbackPlanOf } from '
 
 type Ready = Pick<Submission, 'order' | 'agree'>;
 
-/** `socket` and `context` only tell the docker command of a deployment where the manager is. */
-export interface ClientDeps extends ConnectOptions {
-  readonly clock: Clock;
-}
-
-/** A client that uses this channel, and closes it in the end. */
-export function clientOn(channel: RpcChannel, deps: ClientDeps): Client {
-  return new SwarmClient(channel, deps);
-}
-
-export class SwarmClient implements Client {
-  declare readonly services: ObjectCalls['services'];
-  declare readonly tasks: ObjectCalls['tasks'];
-  declare readonly nodes: ObjectCalls['nodes'];
-  declare readonly networks: ObjectCalls['networks'];
-  declare readonly secrets: ObjectCalls['secrets'];
-  declare readonly configs: ObjectCalls['configs'];
-  declare readonly volumes: ObjectCalls['volumes'];
-  declare readonly cluster: ObjectCalls['cluster'];
-  declare readonly extensions: ObjectCalls['extensions'];
-  declare readonly resources: ObjectCalls['resources'];
-  declare readonly logs: ObjectCalls['logs'];
-  declare readonly usage: ObjectCalls['usage'];
-  declare readonly clock: ObjectCalls['clock'];
+/** The client's calls of stacks. Each call has its own instance, with its own signal. */
+export class StackCalls {
   readonly #machine = { ...deployTools(), environment: process.env, readFile: readFileUpTo, readInput };
-  readonly #life: LinkedController;
-  readonly #channel: RpcChannel;
   readonly #connection: Connection;
   readonly #manager: ManagerAddress;
   readonly #writer: NoteWriter & PushWriter;
 
-  constructor(channel: RpcChannel, deps: ClientDeps) {
-    const { clock, socket = DEFAULT_SOCKET, context, signal = NEVER, onNote = () => undefined } = deps;
-    this.#life = new LinkedController(signal);
-    this.#channel = channel;
-    Object.assign(this, objectCalls(new Manager(channel, { clock, signal: this.#life.signal, onNote })));
-    this.#connection = new Connection(this.#channel, clock, this.#life.signal);
+  constructor(channel: RpcChannel, deps: ConnectOptions & { readonly clock: Clock; readonly signal: AbortSignal }) {
+    const { clock, socket = DEFAULT_SOCKET, context, signal, onNote = () => undefined } = deps;
+    this.#connection = new Connection(channel, clock, signal);
     this.#manager = { socket, context };
     const note = async (text: string): Promise<void> => onNote(withContextFlag(text, this.#manager).trimEnd());
     this.#writer = {
@@ -110,8 +80,9 @@ export class SwarmClient implements Client {
     );
   }
 
-  plan(source: StackSource): Promise<Plan> {
+  plan(source: StackSource, options: SignalOptions = {}): Promise<Plan> {
     return this.#run(async () => {
+      checkOptions('options', options);
       checkOptions('source', source);
       let plan: Plan | undefined;
       const review: Review = async (planned, messages, view) => void (plan = planOf(planned, messages, view));
@@ -161,26 +132,17 @@ export class SwarmClient implements Client {
     });
   }
 
-  findings(): Promise<readonly Finding[]> {
+  findings(options: SignalOptions = {}): Promise<readonly Finding[]> {
     return this.#run(async ({ operator, call }) => {
+      checkOptions('options', options);
       const findings = await readFindings(operator, call, true);
       if (findings !== undefined) return findings.map(findingOf);
       throw new ClientError('refused', `this manager runs stock Docker, which keeps no findings: ask one with swarmd`);
     });
   }
 
-  close(): void {
-    this.#life.abort(new ClientError('refused', 'the client is closed'));
-    this.#life[Symbol.dispose]();
-    this.#channel.close();
-  }
-
-  [Symbol.dispose](): void {
-    this.close();
-  }
-
   async #run<T>(work: (connection: Connection) => Promise<T>): Promise<T> {
-    const { signal } = this.#life;
+    const { signal } = this.#connection;
     try {
       signal.throwIfAborted();
       return await work(this.#connection);
