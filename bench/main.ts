@@ -17,6 +17,8 @@ import * as dashboard from './dashboard/dashboard.bench.js';
 import * as deadHosts from './dead-hosts/dead-hosts.bench.js';
 import * as dumps from './dumps/dumps.bench.js';
 import * as embedded from './embedded/embedded.bench.js';
+import * as leases from './embedded/leases.bench.js';
+import * as updates from './embedded/updates.bench.js';
 import * as growth from './managers/growth.bench.js';
 import * as hold from './components/hold.bench.js';
 import * as hosts from './hosts/hosts.bench.js';
@@ -87,6 +89,8 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   pauses,
   sparse,
   embedded,
+  leases,
+  updates,
 };
 
 const NAMES = [...Object.keys(CASES), ...Object.keys(BENCHMARKS)];
