@@ -19,6 +19,7 @@ import {
   errorText,
   isSwarmError,
   LinkedController,
+  NEVER,
   nextOnGrid,
   runTogether,
   sleep,
@@ -34,6 +35,7 @@ import { CopyMark, saysCopy, type CopyMarkDeps } from './copy-mark.js';
 import type { AgentDatabase } from './database.js';
 import { RPC_TIMEOUT_MS, callWithin } from './deadline.js';
 import { TemporaryError } from './exec/index.js';
+import { Farewell } from './farewell.js';
 import { createFeatures, type FeatureDeps, type FeatureOptions } from './feature-parts.js';
 import { GossipSeeds } from './gossip-seeds.js';
 import { Journal } from './journal.js';
@@ -138,6 +140,7 @@ export class Agent implements Component {
   readonly #copy: CopyMark;
   readonly #logs: LogSubscriptions;
   readonly #leftovers: Leftovers;
+  readonly #farewell: Farewell;
 
   constructor(options: AgentOptions, deps: AgentDeps) {
     this.#options = options;
@@ -163,6 +166,8 @@ export class Agent implements Component {
     this.attachments = new NetworkAttachments({ worker: this.#worker, clock, log });
     this.#logs = new LogSubscriptions({ worker: this.#worker, log });
     this.#leftovers = new Leftovers({ executor, worker: this.#worker, clock, log });
+    const sessionId = (): string | undefined => (this.#registered ? this.#sessionId : undefined);
+    this.#farewell = new Farewell({ ...this.#deps, sessionId });
   }
 
   #createWorker(steps: TaskSteps): Worker {
@@ -195,7 +200,7 @@ export class Agent implements Component {
   }
 
   /**
-   * Runs until the signal aborts; the tasks keep running after that. Throws when the database cannot be read or, with
+   * Runs until the signal aborts; the tasks keep running after that, unless the executor `endsTasks`. Throws when the database cannot be read or, with
    * `certificateErrorsAreFatal`, when the first manager is not trusted.
    */
   async run(signal: AbortSignal): Promise<void> {
@@ -205,7 +210,9 @@ export class Agent implements Component {
       await this.#copy.load();
       const stored = await this.#deps.database.load();
       await this.#worker.init(this.#copy.isSet ? stored.map((one) => ({ ...one, assigned: false })) : stored, signal);
-      await runTogether(signal, [
+      const { endsTasks = false } = this.#deps.executor;
+      await runTogether(endsTasks ? NEVER : signal, [
+        ...(endsTasks ? [(inner: AbortSignal) => this.#endTasksAfter(signal, inner)] : []),
         (inner) => this.#journal.run(inner),
         (inner) => this.#worker.volumes.run(inner),
         (inner) => this.#sessions(inner),
@@ -223,6 +230,17 @@ export class Agent implements Component {
       await this.features.cleaner?.close();
     }
     this.#rejectReady(canceled('the agent'));
+  }
+
+  /** The session goes on during the grace periods, so that no replacement starts while its task still runs. */
+  async #endTasksAfter(stop: AbortSignal, signal: AbortSignal): Promise<void> {
+    using either = new LinkedController(stop, signal);
+    await aborted(either.signal);
+    signal.throwIfAborted();
+    const statuses = await this.#worker.close();
+    if (this.#wasReady && this.#removal === undefined) await this.#farewell.say(statuses);
+    for (const [taskId, status] of statuses) this.#journal.putStatus(taskId, status);
+    stop.throwIfAborted();
   }
 
   /** Checks at once whether the node's description has changed, for example after a new certificate. */
@@ -259,6 +277,7 @@ export class Agent implements Component {
         await this.#runSession(life.signal);
       } catch (error) {
         signal.throwIfAborted();
+        if (this.#farewell.isSaid !== undefined && (await this.#farewell.isSaid)) return aborted(signal);
         if (saysCopy(error)) await this.#copy.set(error);
         if (life.signal.aborted || saysCopy(error)) continue;
         const root = await this.#deps.catchUpWithRoot?.(signal);

@@ -186,7 +186,7 @@ export class FakeDispatcher {
     if (!this.hasOpenCalls) return [];
     return [
       bindService(Heartbeats, { beat: this.#beat.bind(this) }),
-      bindService(TaskReports, { report: this.#report.bind(this) }),
+      bindService(TaskReports, { report: this.#report.bind(this), reportClose: async () => ({}) }),
     ];
   }
 

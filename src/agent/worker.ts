@@ -1,6 +1,7 @@
 import {
   hasEnded,
   isTerminal,
+  stopGraceMs,
   TaskState,
   taskState,
   timestampFromMs,
@@ -38,6 +39,8 @@ const RETRY_MS = 1000;
 const REMOVE_BACK_OFF = { factorMs: RETRY_MS, maxMs: 60_000 };
 /** Timeout for controllers to close when the worker closes, in milliseconds. */
 const CLOSE_TIMEOUT_MS = 10_000;
+/** The same after the longest grace period, if that stops their tasks. */
+const KILL_TIMEOUT_MS = 5_000;
 
 export interface WorkerDeps {
   readonly executor: Executor;
@@ -219,25 +222,36 @@ export class Worker {
     return { [Symbol.dispose]: () => void this.#listeners.delete(listener) };
   }
 
-  /** Closes the controllers of all tasks, which may keep running. Ignores later statuses. */
-  async close(): Promise<void> {
+  /**
+   * Closes the controllers of all tasks, which may keep running. Ignores later statuses and assignments.
+   * @returns the last status of each task, which is SHUTDOWN if this has stopped it.
+   */
+  async close(): Promise<ReadonlyMap<string, TaskStatus>> {
     this.#life.abort(canceled('the worker'));
     this.#retries.clear();
+    const statuses = new Map<string, TaskStatus>();
     const closing = Promise.all([
-      ...[...this.#tasks.values()].map((entry) => this.#letGo(entry)),
+      ...[...this.#tasks].map(async ([taskId, entry]) => statuses.set(taskId, await this.#letGo(entry))),
       ...[...this.#removals.values()].map((removal) => removal.ended),
     ]);
     const limit = new AbortController();
-    const timeout = sleep(this.#deps.clock, CLOSE_TIMEOUT_MS, limit.signal).catch(() => undefined);
+    const timeout = sleep(this.#deps.clock, this.#closeTimeoutMs(), limit.signal).catch(() => undefined);
     await Promise.race([closing, timeout]);
     limit.abort(canceled('the wait'));
     this.#tasks.clear();
     this.#removals.clear();
+    return new Map(statuses);
+  }
+
+  #closeTimeoutMs(): number {
+    if (this.#deps.executor.endsTasks !== true) return CLOSE_TIMEOUT_MS;
+    const tasks = [...this.tasks(), ...this.#removals.values()];
+    return tasks.reduce((longestMs, { task }) => Math.max(longestMs, stopGraceMs(task)), 0) + KILL_TIMEOUT_MS;
   }
 
   /** Applies sets of assignments one after the other. */
   #inTurn(apply: () => Promise<void>): Promise<void> {
-    const turn = this.#lastTurn.then(apply);
+    const turn = this.#lastTurn.then(() => (this.#life.signal.aborted ? undefined : apply()));
     this.#lastTurn = turn.catch(() => undefined);
     return turn;
   }
@@ -472,17 +486,24 @@ export class Worker {
     return false;
   }
 
-  async #letGo({ manager, task }: Entry): Promise<void> {
-    if (manager === undefined) return;
+  async #letGo({ manager, task }: Entry): Promise<TaskStatus> {
+    if (manager === undefined) return statusOf(task);
     await manager.close();
-    await this.#closeController(manager.controller, task.id);
+    const isClosed = await this.#closeController(manager.controller, task.id);
+    const status = statusOf(manager.task);
+    if (!isClosed || this.#deps.executor.endsTasks !== true || hasEnded(manager.task)) return status;
+    const stopped = { ...status, state: TaskState.SHUTDOWN, message: 'stopped with its node', err: '' };
+    return statusOf(this.#withStatus(task, stopped));
   }
 
-  async #closeController(controller: Controller, taskId: string): Promise<void> {
+  /** Returns whether that has succeeded. */
+  async #closeController(controller: Controller, taskId: string): Promise<boolean> {
     try {
       await controller.close();
+      return true;
     } catch (error) {
       this.#deps.log.warn({ 'task.id': taskId, error: errorText(error) }, 'cannot release the resources of a task');
+      return false;
     }
   }
 }

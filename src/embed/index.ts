@@ -25,7 +25,8 @@ export async function startNode(options: NodeOptions): Promise<EmbeddedNode> {
 }
 
 /**
- * Tests an executor against the contract: each way in which a task ends, repeated calls, cancellation and a restart.
+ * Tests an executor against the contract: each way in which a task ends, repeated calls, cancellation, a restart, and
+ * processes that outlive `stop`.
  * Call it from any test runner. It takes a few seconds.
  * @throws Error that lists each broken rule.
  */

@@ -9,6 +9,7 @@ import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DAY_MS } from '../base/index.js';
 import { connect } from '../client/index.js';
 import { DockerClient } from '../platform/index.js';
+import { processesWith } from '../platform/system/proc.js';
 import { ClientError, inProcessExecutor, startNode, type EmbeddedNode, type NodeOptions } from './index.js';
 
 const PATIENTLY = { timeout: 60_000 };
@@ -112,6 +113,19 @@ describe('an embedded node', () => {
     expect(await refusalOf({ stateDir })).toMatch(/^this node was removed from its swarm: pass join/);
     await using again = await start({ stateDir, join: manager.invite() });
     expect([again.status.state, again.id === id]).toEqual(['active', false]);
+  });
+
+  it('leaves the tasks of the default executor running when it closes, and ends them when it leaves', async () => {
+    const stateDir = newDirectory();
+    const variable = `OWNER=${stateDir}`;
+    const first = await startNode({ stateDir });
+    const container = { image: 'any', command: ['sleep', '1000'], env: [variable] };
+    await first.client.services.create({ name: 'web', task: { container } });
+    await vi.waitUntil(async () => (await first.client.services.status('web')).runningTasks === 1, PATIENTLY);
+    await first.close();
+    const afterClose = processesWith(variable);
+    await (await startNode({ stateDir })).leave({ force: true });
+    expect([afterClose.length > 0, processesWith(variable)]).toEqual([true, []]);
   });
 
   it('is reached at the name that it advertises', async () => {

@@ -95,7 +95,11 @@ export interface EmbeddedNode extends AsyncDisposable {
   readonly client: Client;
   /** The option `join` for another node. Only a manager can give it. The default role is `worker`. */
   invite(role?: 'manager' | 'worker'): Invitation;
-  /** Stops the node. It stays a member of its swarm, and can resume from its directory. */
+  /**
+   * Stops the node. It stays a member of its swarm, and can resume from its directory. It first gives up its leases.
+   * The tasks of your own executor get their grace period, and are then replaced on other nodes. Those of `process`,
+   * `docker` and an executor that `keepsTasks` keep running.
+   */
   close(): Promise<void>;
   /**
    * Takes the node out of its swarm, ends its tasks, erases its state, and closes it. A manager is demoted first. The

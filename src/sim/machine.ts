@@ -146,7 +146,8 @@ export class SimMachine {
     const { promise: gone, resolve } = Promise.withResolvers<void>();
     const custom = this.#deps.executor?.(this.name);
     const describe = () => this.executor.description;
-    this.#customExecutor = custom && new ExecutorAdapter(custom, { describe, clock, log });
+    this.#customExecutor =
+      custom && new ExecutorAdapter(custom, { describe, clock, log, disk: this.disk, stateDir: STATE_DIR });
     const node = this.program(
       { stateDir: STATE_DIR, listenRemoteApi: `0.0.0.0:${PORT}`, listenControlApi: CONTROL_SOCKET, ...options },
       {

@@ -1,11 +1,15 @@
 import type { NodeDescription, Task } from '../../api/index.js';
-import { canceled, type Clock, type Logger } from '../../base/index.js';
+import { canceled, type Clock, type Disk, type Logger } from '../../base/index.js';
 import type { Controller, Dependencies, Executor as AgentExecutor, TaskSample, UsageSample } from '../exec/index.js';
 import { CustomController } from './controller.js';
+import { HandleFiles } from './handles.js';
 import type { Executor } from './types.js';
 
 export interface ExecutorAdapterDeps {
   readonly describe: () => NodeDescription;
+  /** The handles of tasks are stored below it. */
+  readonly stateDir: string;
+  readonly disk: Disk;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -13,6 +17,8 @@ export interface ExecutorAdapterDeps {
 /** Gives the agent all that it needs of an executor, from the small one that a program has written. */
 export class ExecutorAdapter implements AgentExecutor {
   readonly usage?: (signal: AbortSignal) => Promise<UsageSample>;
+  readonly endsTasks: boolean;
+  readonly #handles: HandleFiles;
   /** Those of the tasks that are not removed yet, by task id. */
   readonly #controllers = new Map<string, CustomController>();
   readonly #life = new AbortController();
@@ -21,10 +27,14 @@ export class ExecutorAdapter implements AgentExecutor {
     private readonly executor: Executor,
     private readonly deps: ExecutorAdapterDeps,
   ) {
+    this.endsTasks = executor.keepsTasks !== true;
+    this.#handles = new HandleFiles(`${deps.stateDir}/handles`, deps.disk);
     if (executor.usage !== undefined) this.usage = (signal) => this.#measure(signal);
   }
 
+  /** The agent asks for it before it restores any task. */
   async describe(): Promise<NodeDescription> {
+    await this.#handles.load();
     return this.deps.describe();
   }
 
@@ -36,7 +46,7 @@ export class ExecutorAdapter implements AgentExecutor {
     const onRemoved = (): void => {
       if (this.#controllers.get(task.id) === controller) this.#controllers.delete(task.id);
     };
-    const deps = { ...this.deps, executor: this.executor, life: this.#life.signal, onRemoved };
+    const deps = { ...this.deps, executor: this.executor, handles: this.#handles, life: this.#life.signal, onRemoved };
     const controller = new CustomController(task, dependencies, deps);
     this.#controllers.set(task.id, controller);
     return controller;

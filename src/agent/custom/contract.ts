@@ -32,11 +32,16 @@ const GRACE_MS = SECOND_MS;
 /** A list of what runs may lag behind, as that of a Docker Engine does. */
 const COUNTING = { periodMs: 50, timeoutMs: 2 * SECOND_MS };
 
+/** Holds the id of the task. Children inherit it, so they are found even after their parent has ended. */
+const MARK = 'SWARMKIT_CHECKED_TASK';
+
 const NO_DEPENDENCIES = { secret: () => undefined, config: () => undefined, volume: () => undefined };
 
 export interface ContractDeps {
   readonly clock: Clock;
   readonly random: Random;
+  /** The machine's processes that have this `NAME=value` in their environment. Absent if it cannot tell. */
+  readonly processes?: { count(variable: string): number; kill(variable: string): void };
 }
 
 type Example = 'runs' | 'completes' | 'fails' | 'cannotStart';
@@ -126,6 +131,7 @@ const RULES: readonly (readonly [rule: string, example: Example, check: (trial: 
       await trial.stopWhileWaiting(GRACE_MS);
     },
   ],
+  ['after a crash, the next executor stops a task by its handle', 'runs', (trial) => trial.stopAfterCrash()],
   ['after a restart, a kept task has still completed', 'completes', (trial) => endsAfterRestartIn('success', trial)],
   ['after a restart, a kept task has still failed', 'fails', (trial) => endsAfterRestartIn('failure', trial)],
 ];
@@ -188,6 +194,7 @@ class Trial {
   readonly #life = new AbortController();
   /** How many tasks ran before this one was touched. An earlier trial may have left some. */
   #others: number | undefined;
+  #handle: string | undefined;
 
   constructor(
     private executor: Executor,
@@ -196,13 +203,17 @@ class Trial {
     private readonly deps: ContractDeps,
   ) {
     const { clock, random } = deps;
+    const id = newId(random);
     const blank = create(TaskSchema, {
+      id,
       slot: 1n,
       serviceAnnotations: { name: example },
       spec: { runtime: { case: 'container', value: {} } },
     });
+    const handles = { get: () => this.#handle, set: async (_id: string, handle: string) => (this.#handle = handle) };
     const taskDeps = { dependencies: NO_DEPENDENCIES, output: new MemoryLog(clock), clock, life: this.#life.signal };
-    this.#task = { ...executorTask(blank, taskDeps), ...check[example], id: newId(random) };
+    const env = { ...check[example]?.env, [MARK]: id };
+    this.#task = { ...executorTask(blank, { ...taskDeps, handles }), ...check[example], id, env };
   }
 
   get keepsTasks(): boolean {
@@ -231,9 +242,20 @@ class Trial {
     this.executor = await newExecutor(this.check);
   }
 
+  /** An executor that saves no handle says that its tasks end with its process. */
+  async stopAfterCrash(): Promise<void> {
+    await this.start();
+    if (this.#handle === undefined) return;
+    await this.expectRunning();
+    this.executor = await newExecutor(this.check);
+    await this.#stop(0);
+    await this.#expectCount(0);
+  }
+
   async remove(): Promise<void> {
     await this.#stop(0);
     await this.#call('remove', (signal) => this.executor.remove?.(this.#task, signal));
+    this.#handle = undefined;
   }
 
   async stopWhileWaiting(graceMs: number): Promise<void> {
@@ -272,6 +294,7 @@ class Trial {
       await this.remove();
       await this.#expectCount(0);
     } finally {
+      this.deps.processes?.kill(this.#mark);
       this.#life.abort(canceled('the check'));
     }
   }
@@ -291,14 +314,25 @@ class Trial {
     return all === undefined ? undefined : all - (this.#others ?? 0);
   }
 
+  get #mark(): string {
+    return `${MARK}=${this.#task.id}`;
+  }
+
   async #expectCount(expected: number): Promise<void> {
-    let count = expected;
+    let problem: string | undefined;
     const look = async (): Promise<true | undefined> => {
-      count = (await this.#countOwn()) ?? expected;
-      return count === expected || undefined;
+      problem = await this.#countProblem(expected);
+      return problem === undefined || undefined;
     };
     await pollUntil(look, { ...COUNTING, clock: this.deps.clock, signal: NEVER });
-    if (count !== expected) throw new Breach(`countRunning shows the task ${count} times, not ${expected}`);
+    if (problem !== undefined) throw new Breach(problem);
+  }
+
+  async #countProblem(expected: number): Promise<string | undefined> {
+    const count = (await this.#countOwn()) ?? expected;
+    if (count !== expected) return `countRunning shows the task ${count} times, not ${expected}`;
+    const isLeftOver = expected === 0 && (this.deps.processes?.count(this.#mark) ?? 0) > 0;
+    return isLeftOver ? 'a process of the task has outlived stop: signal its whole process group' : undefined;
   }
 
   async #call<T>(name: string, call: (signal: AbortSignal) => Promise<T> | T): Promise<T> {

@@ -20,6 +20,7 @@ import {
   type TaskSample,
 } from '../exec/index.js';
 import { executorTask } from './executor-task.js';
+import type { HandleFiles } from './handles.js';
 import { MemoryLog } from './memory-log.js';
 import { Probes } from './probes.js';
 import type { Executor, ExecutorTask } from './types.js';
@@ -27,14 +28,12 @@ import type { Executor, ExecutorTask } from './types.js';
 /** The default of `Executor.timeoutMs`. */
 export const CALL_TIMEOUT_MS = 60 * SECOND_MS;
 
-/** The longest grace period when the node closes. The worker waits twice as long for its controllers. */
-const CLOSING_GRACE_MS = 5 * SECOND_MS;
-
 /** One task that does not answer must not hold up the measurements of the others for long. */
 const USAGE_TIMEOUT_MS = 2 * SECOND_MS;
 
 export interface CustomControllerDeps {
   readonly executor: Executor;
+  readonly handles: HandleFiles;
   readonly clock: Clock;
   readonly log: Logger;
   /** Aborts when the node has closed. */
@@ -75,6 +74,8 @@ export class CustomController implements Controller {
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
+    // A crash has interrupted the start, and the task must not run twice.
+    if (this.#isLost() && this.#hasHandle()) await this.#removeRemains(signal);
     this.#stage = 'prepared';
     await this.#call('prepare', signal, (limited) =>
       this.#undoIfLate(this.#deps.executor.prepare?.(this.#task, limited)),
@@ -119,7 +120,7 @@ export class CustomController implements Controller {
   }
 
   async close(): Promise<void> {
-    if (this.#endsWithNode()) await this.#remove(Math.min(this.#graceMs, CLOSING_GRACE_MS), this.#deps.life);
+    if (this.#endsWithNode()) await this.#remove(this.#graceMs, this.#deps.life);
   }
 
   /** Ends the task by force, unless it would outlive the process. The simulator calls it for a crash. */
@@ -143,13 +144,25 @@ export class CustomController implements Controller {
     return isSound ? { cpuMs, memoryBytes } : undefined;
   }
 
-  /** Whether nothing can exist of the task, whatever an earlier run of the node has done for it. */
+  /** Whether the task cannot go on, whatever an earlier run of the node has done for it. */
   #isLost(): boolean {
     return this.#deps.executor.keepsTasks !== true && this.#stage === 'untouched';
   }
 
   #endsWithNode(): boolean {
-    return this.#deps.executor.keepsTasks !== true && this.#stage !== 'untouched' && this.#stage !== 'removed';
+    const mayExist = this.#stage === 'untouched' ? this.#hasHandle() : this.#stage !== 'removed';
+    return this.#deps.executor.keepsTasks !== true && mayExist;
+  }
+
+  #hasHandle(): boolean {
+    return this.#task.handle() !== undefined;
+  }
+
+  async #removeRemains(signal: AbortSignal): Promise<void> {
+    const { executor, handles } = this.#deps;
+    await this.#call('stop', signal, () => executor.stop(this.#task, AbortSignal.abort(canceled('the grace period'))));
+    await this.#call('remove', signal, (limited) => executor.remove?.(this.#task, limited));
+    await handles.delete(this.#task.id);
   }
 
   /** Waits for the task's end, or for `other` if that comes first. Rejects if the task has failed. */
@@ -195,6 +208,7 @@ export class CustomController implements Controller {
   async #remove(graceMs: number, signal: AbortSignal): Promise<void> {
     await this.#stop(graceMs, signal);
     await this.#call('remove', signal, (limited) => this.#deps.executor.remove?.(this.#task, limited));
+    await this.#deps.handles.delete(this.#task.id);
     this.#stage = 'removed';
     this.#deps.onRemoved();
   }

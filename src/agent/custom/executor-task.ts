@@ -1,6 +1,7 @@
 import { LogStream, type SecretReference, type Task } from '../../api/index.js';
 import { Code, cutAt, LinkedController, NEVER, sleep, SwarmError, type Clock } from '../../base/index.js';
 import { containerSpec, genericResourceEnv, type Dependencies } from '../exec/index.js';
+import { checkHandle, type Handles } from './handles.js';
 import type { MemoryLog } from './memory-log.js';
 import type { ExecutorTask } from './types.js';
 
@@ -9,6 +10,7 @@ const NANO_CPUS_PER_CPU = 1e9;
 export interface ExecutorTaskDeps {
   readonly dependencies: Dependencies;
   readonly output: MemoryLog;
+  readonly handles: Handles;
   readonly clock: Clock;
   /** Aborts when the node has closed. */
   readonly life: AbortSignal;
@@ -18,7 +20,8 @@ export interface ExecutorTaskDeps {
  * The task for a custom executor. It shares no object with the store, whose objects are frozen.
  * @throws SwarmError InvalidArgument when the task is no container, but a plugin, for example.
  */
-export function executorTask(task: Task, { dependencies, output, clock, life }: ExecutorTaskDeps): ExecutorTask {
+export function executorTask(task: Task, deps: ExecutorTaskDeps): ExecutorTask {
+  const { dependencies, output, handles, clock, life } = deps;
   const container = containerSpec(task);
   const limits = task.spec?.resources?.limits;
   const variables = [...container.env, ...genericResourceEnv(task)].map((pair) => cutAt(pair, '='));
@@ -48,6 +51,11 @@ export function executorTask(task: Task, { dependencies, output, clock, life }: 
           copyOf(dependencies.config(configId)?.spec?.data, `config ${configName}`),
         ]),
       ),
+    handle: () => handles.get(task.id),
+    saveHandle: async (handle) => {
+      checkHandle(handle);
+      await handles.set(task.id, handle);
+    },
     // JavaScript may pass something else than a text.
     log: (text: unknown, stream) => output.add(String(text), stream === 'stderr' ? LogStream.STDERR : LogStream.STDOUT),
     sleep: async (ms, signal = NEVER) => {

@@ -15,7 +15,7 @@ export interface Executor {
    */
   wait(task: ExecutorTask, signal: AbortSignal): Promise<number | void>;
   /**
-   * Asks the task to end, and resolves when it has. Does nothing if it has ended or is unknown.
+   * Asks the task to end, with all that it has started, and resolves when it has. Does nothing if it has ended or is unknown.
    * @param graceOver - aborts when the service's grace period is over, which may be before the call. End the task by
    * force then.
    */
@@ -33,7 +33,7 @@ export interface Executor {
   usage?(task: ExecutorTask, signal: AbortSignal): Promise<ExecutorUsage> | ExecutorUsage;
   /**
    * Set it if tasks outlive the node's process, and the next executor finds them again. Without it, a node stops and
-   * removes its tasks when it closes.
+   * removes its tasks when it closes, each with its grace period, and other nodes start their replacements at once.
    */
   readonly keepsTasks?: boolean | undefined;
   /** How long a call may take; for `stop`, after the grace period. Default: 60,000. */
@@ -71,6 +71,13 @@ export interface ExecutorTask {
   secrets(): Readonly<Record<string, Uint8Array>>;
   /** The same for its configs. */
   configs(): Readonly<Record<string, Uint8Array>>;
+  /**
+   * Stores a text of up to 4,096 characters on the node's disk until the task is removed, such as a process id. After
+   * a crash of the node, the next executor needs it to stop the task or, with `keepsTasks`, to go on with it.
+   */
+  saveHandle(handle: string): Promise<void>;
+  /** What `saveHandle` was last given for this task, also by an earlier process. */
+  handle(): string | undefined;
   /** Adds whole lines to the task's log, which `swarmctl service logs` shows. The default stream is `stdout`. */
   log(text: string, stream?: 'stdout' | 'stderr'): void;
   /** Waits on the node's clock, which is virtual in a simulation. Rejects when the signal aborts or the node closes. */
@@ -97,7 +104,10 @@ export interface ExecutorCheck {
   readonly fails: Partial<ExecutorTask>;
   /** A task that cannot be prepared or started. */
   readonly cannotStart?: Partial<ExecutorTask> | undefined;
-  /** Counts what really runs, such as processes. Only with it can the check see a task that runs twice, or is left over. */
+  /**
+   * Counts what really runs, so that the check sees a task that runs twice, or is left over. Without it, the check only
+   * finds the processes that outlive `stop` and have inherited the task's `env`.
+   */
   readonly countRunning?: (() => number | Promise<number>) | undefined;
   /** How long each call may take. Default: 10,000. */
   readonly timeoutMs?: number | undefined;

@@ -53,6 +53,8 @@ export interface PreparedAttachment {
 
 /** Runs tasks on this node: as processes, as containers of a Docker Engine, or simulated. */
 export interface Executor {
+  /** Set if closing a controller stops its task. The agent then waits for that, and tells the leader. */
+  readonly endsTasks?: boolean;
   /** Describes this node: hostname, platform, resources, plugins. Called every 20 s. */
   describe(signal: AbortSignal): Promise<NodeDescription>;
   /** Receives the managers' node object (with its attachments) whenever it changes. */

@@ -116,7 +116,16 @@ export class Dispatcher implements Component {
   /** Task reports on calls that stay open. */
   taskReports(): BoundService {
     const take = this.#takeReports.bind(this);
-    return bindService(TaskReports, { report: (requests, context) => this.#answerEach(requests, context, take) });
+    return bindService(TaskReports, {
+      report: (requests, context) => this.#answerEach(requests, context, take),
+      reportClose: async ({ sessionId, updates }, context) => {
+        const term = await this.#running(context.signal);
+        const { nodeId } = term.registry.session(callingNode(context), sessionId);
+        const { valid } = this.#deps.store.view((tx) => checkReports(nodeId, updates, tx));
+        await term.close(nodeId, new Map(valid.map(({ taskId, status }) => [taskId, status])));
+        return {};
+      },
+    });
   }
 
   problemReports(): BoundService {

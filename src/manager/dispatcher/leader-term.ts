@@ -7,6 +7,7 @@ import {
   msFromDuration,
   type Cluster,
   type NodeDescription,
+  type TaskStatus,
 } from '../../api/index.js';
 import {
   Code,
@@ -23,7 +24,7 @@ import {
 } from '../../base/index.js';
 import { recordLostNode } from '../../specs/lost-nodes.js';
 import { by, type ObjectEvent, type StoreEvent, type Subscription, type WatchOptions } from '../../store/index.js';
-import { writeNodeUnknown, writeTaskOrphaned, type NodeUpdate } from './changes.js';
+import { writeNodeUnknown, writeNodeUpdate, writeTaskStatus, writeTaskOrphaned, type NodeUpdate } from './changes.js';
 import { Copies } from './copies.js';
 import { EventRouter } from './event-router.js';
 import { NewsKeeper } from './news-keeper.js';
@@ -48,6 +49,7 @@ const ORPHAN_RETRY_MS = 60_000;
 const STANDSTILL_MS = 1_000;
 
 const DOWN_MESSAGE = 'heartbeat failure';
+const CLOSED_MESSAGE = 'the node was closed';
 const DOWN_UNKNOWN_MESSAGE = 'heartbeat failure for node in "unknown" state';
 const DISCONNECTED_MESSAGE = 'node is currently trying to find new manager';
 
@@ -189,6 +191,19 @@ export class LeaderTerm {
     this.registry.expect(nodeId, this.#deps.clock.monotonicMs());
     this.#deadlineChanged.notify();
     await orAborted(this.writers.node(nodeId, { state: NodeState.READY, message: '', addr, description }), signal);
+  }
+
+  /** Stores a node that closes as down. It comes before the statuses, so that no replacement is placed on it. */
+  async close(nodeId: string, statuses: ReadonlyMap<string, TaskStatus>): Promise<void> {
+    this.registry.takeDown(nodeId, this.#deps.clock.monotonicMs());
+    this.#deadlineChanged.notify();
+    this.#deps.log.info({ 'node.id': nodeId }, 'node has closed');
+    const applied = this.writers.applied();
+    await this.writers.batch([nodeId, ...statuses.keys()], (tx, id) => {
+      const status = statuses.get(id);
+      if (status === undefined) writeNodeUpdate(tx, nodeId, nodeUpdate(NodeState.DOWN, CLOSED_MESSAGE));
+      else writeTaskStatus(tx, nodeId, id, status, applied);
+    });
   }
 
   /** Throws Aborted once this leader has begun to stop. */

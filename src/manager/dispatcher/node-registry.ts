@@ -180,13 +180,17 @@ export class NodeRegistry {
    * count as down.
    */
   takeExpired(nowMs: number): readonly ExpiredNode[] {
-    return this.#heartbeats.takeDue(nowMs).map((nodeId) => {
-      const node = this.#nodes.get(nodeId);
-      node?.session?.end(notRegistered());
-      this.#nodes.delete(nodeId);
-      this.addDown(nodeId, nowMs);
-      return { nodeId, unknown: node?.registered !== true };
-    });
+    return this.#heartbeats.takeDue(nowMs).map((nodeId) => this.takeDown(nodeId, nowMs));
+  }
+
+  /** Ends the node's session. It counts as down from now on. */
+  takeDown(nodeId: string, nowMs: number): ExpiredNode {
+    const node = this.#nodes.get(nodeId);
+    node?.session?.end(notRegistered());
+    this.#nodes.delete(nodeId);
+    this.#heartbeats.delete(nodeId);
+    this.addDown(nodeId, nowMs);
+    return { nodeId, unknown: node?.registered !== true };
   }
 
   /** Removes and returns the nodes that have been down for so long that their tasks are orphaned. */

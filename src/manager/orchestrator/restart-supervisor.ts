@@ -98,8 +98,10 @@ export class RestartSupervisor {
     const node = tx.get('node', task.nodeId);
     const incumbent = incumbentFor(tx, task);
     const before = isStandingBy(task) ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
+    // A node that closes reports its tasks as stopped, so there is nothing to wait for.
+    const hasClosed = isDown(node) && taskState(task) === TaskState.SHUTDOWN;
     const hold = {
-      delayMs: isBlameless || (node !== undefined && isDrained(node)) ? 0 : this.#delayMs(service, task, context.nowMs),
+      delayMs: isBlameless || isDrained(node) || hasClosed ? 0 : this.#delayMs(service, task, context.nowMs),
       waitsFor: stoppingOf(before, (nodeId) => tx.get('node', nodeId)),
     };
     const made = this.#replacement(tx, service, task, context);

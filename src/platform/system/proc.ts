@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 /** Whether the kernel describes its processes in /proc. macOS does not. */
 export const HAS_PROC = existsSync('/proc/self/stat');
@@ -12,4 +12,16 @@ export function aboutOwnProcess(file: string): string {
 export function kernelBootId(): string {
   const path = '/proc/sys/kernel/random/boot_id';
   return existsSync(path) ? readFileSync(path, 'latin1').trim() : '';
+}
+
+/** The ids of the processes that were started with this `NAME=value`, as far as this user may see that. */
+export function processesWith(variable: string): readonly number[] {
+  const hasVariable = (pid: number): boolean => {
+    try {
+      return readFileSync(`/proc/${pid}/environ`, 'latin1').split('\0').includes(variable);
+    } catch {
+      return false;
+    }
+  };
+  return HAS_PROC ? readdirSync('/proc').map(Number).filter(Number.isInteger).filter(hasVariable) : [];
 }

@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { Code, DAY_MS, SwarmError } from '../../../src/base/index.js';
 import type { ContainerSpec, Task } from '../../../src/client/index.js';
 import { inProcessExecutor, type Executor, type ExecutorTask } from '../../../src/embed/index.js';
+import { STATE_DIR } from '../../../src/sim/machine.js';
 import { SimCluster, simulatedClient } from '../../../src/simulation.js';
 
 const never = (): Promise<never> => new Promise(() => undefined);
@@ -166,9 +167,84 @@ describe('a custom executor', () => {
       else cluster.crash(manager, 'process');
       expect(running.size).toBe(keepsTasks ? 1 : 0);
       cluster.start(manager);
-      const lost = { state: 'failed', err: 'the task has ended with the previous run of its node' };
+      const crashed = { state: 'failed', err: 'the task has ended with the previous run of its node' };
+      const lost = end === 'stop' ? { state: 'shutdown', message: 'stopped with its node' } : crashed;
       expect((await task(20_000)).status).toMatchObject(keepsTasks ? { state: 'running' } : lost);
     }
+  });
+
+  it.each(['runs', 'starts'] as const)('stops by its handle a task that %s when the node crashes', async (stage) => {
+    const alive = new Set<string>();
+    let started = 0;
+    const { cluster, manager, client, create } = await swarmWith({
+      start: async (task) => {
+        const pid = `pid ${++started}`;
+        alive.add(pid);
+        await task.saveHandle(pid);
+        if (stage === 'starts' && started === 1) await never();
+      },
+      // Nothing tells a killed process to stop its children.
+      stop: (task) => void (manager.life?.clock.isAlive === true && alive.delete(task.handle() ?? '')),
+    });
+    await create();
+    await cluster.step(2_000);
+    cluster.crash(manager, 'process');
+    expect([...alive]).toEqual(['pid 1']);
+    cluster.start(manager);
+    await cluster.step(20_000);
+    expect([...alive]).toEqual(stage === 'runs' ? [] : ['pid 2']);
+    await cluster.wait(client.services.remove('web'));
+    await cluster.step(5_000);
+    expect([alive.size, await cluster.wait(manager.disk.list(`${STATE_DIR}/handles`))]).toEqual([0, []]);
+  });
+
+  it('fails the task whose handle is too long', async () => {
+    const { create, task } = await swarmWith({ start: (task) => task.saveHandle('x'.repeat(4_097)) });
+    await create();
+    expect((await task(2_000)).status.err).toBe('saveHandle: a handle must be a text of at most 4096 characters');
+  });
+
+  it('holds up the close of its node only briefly after the grace period', async () => {
+    const { cluster, manager, create } = await swarmWith({ stop: never });
+    await create({ stopGracePeriodMs: 1_000 });
+    await cluster.step(2_000);
+    await cluster.stop(manager, 7_000);
+    expect(manager.lastEnd).toEqual({ error: undefined });
+  });
+
+  it.each([
+    ['worker', { replicated: { replicas: 4 } }],
+    ['leader', { replicated: { replicas: 4 } }],
+    ['worker', { replicatedJob: { totalCompletions: 4, maxConcurrent: 4 } }],
+  ] as const)('gets the grace period when a %s closes, and is replaced at once: %j', async (role, mode) => {
+    const hosts: string[] = [];
+    const executor = (machine: string) =>
+      inProcessExecutor(async (task, signal) => {
+        hosts.push(machine);
+        await task.sleep(DAY_MS, signal).catch(() => task.sleep(50_000));
+        hosts.splice(hosts.indexOf(machine), 1);
+      });
+    const cluster = new SimCluster({ seed: 2, executor });
+    const first = cluster.addManager();
+    using client = simulatedClient(cluster);
+    await cluster.wait(client.nodes.list());
+    const [worker] = [cluster.addWorker(), cluster.addPeerManager(), cluster.addPeerManager()];
+    await cluster.step(10_000);
+    const task = { container: { image: 'web', stopGracePeriodMs: 60_000 } };
+    await cluster.wait(client.services.create({ name: 'web', task, ...mode }));
+    await cluster.until(() => new Set(hosts).size === 4, 5_000, 'one task runs on each machine');
+
+    const closing = role === 'worker' ? worker : first;
+    const closed = closing.stop();
+    await cluster.step(49_000);
+    expect(hosts.toSorted()).toEqual(['m1', 'm3', 'm4', 'w2']);
+    await cluster.wait(closed);
+    await cluster.until(() => hosts.length === 4 && !hosts.includes(closing.name), 1_000, 'the replacement runs');
+    await cluster.step(5_000);
+    expect((await cluster.wait(client.nodes.get(closing.nodeId))).status.state).toBe('down');
+    cluster.start(closing);
+    await cluster.step(10_000);
+    expect([hosts.length, (await cluster.wait(client.nodes.get(closing.nodeId))).status.state]).toEqual([4, 'ready']);
   });
 
   it('is not left out silently if its option is mistyped', () => {
