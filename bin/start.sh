@@ -1,5 +1,5 @@
-# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the Node.js that npm
-# brought, else with the one in PATH.
+# Sourced by the programs beside it: runs the compiled program named like $file, or $script, with the package's own
+# Node.js, else with the one in PATH, else with one that it fetches.
 here=${file%/*}
 name=${file##*/}
 script=${script:-$here/../dist/programs/$name.cjs}
@@ -8,24 +8,27 @@ if [ ! -f "$script" ]; then
   exit 1
 fi
 node=
+hasGlibc=
 # npm's binary needs glibc, which Alpine Linux does not have.
 if [ -e /lib64/ld-linux-x86-64.so.2 ] || [ -e /lib/ld-linux-aarch64.so.1 ]; then
-  # In a checkout and after "npm install -g" below this package, else beside it.
-  for found in "$here"/../node_modules/node-linux-*/bin/node "$here"/../../node-linux-*/bin/node; do
-    if [ -x "$found" ]; then
-      node=$found
-      break
-    fi
+  hasGlibc=yes
+  for found in "$here"/../node_modules/node-linux-*/bin/node; do
+    if [ -x "$found" ]; then node=$found; fi
   done
 fi
 if [ -z "$node" ]; then
   version=$(node --version 2>/dev/null) || version=none
   major=${version#v}
-  if [ "$version" = none ] || [ "${major%%.*}" -lt 24 ]; then
-    echo "$name: needs Node.js 24 or later, and PATH has ${version}: install it from https://nodejs.org (on Linux with glibc, npm install --include=optional brings it)" >&2
+  if [ "$version" != none ] && [ "${major%%.*}" -ge 24 ]; then node=node; fi
+  fetch=$here/../scripts/node-runtime/fetch.sh
+  # The service that "swarmd setup" writes has another PATH.
+  if [ -n "$hasGlibc" ] && [ -f "$fetch" ] && { [ -z "$node" ] || [ "$name ${1-}" = 'swarmd setup' ]; }; then
+    found=$(sh "$fetch") && node=$found
+  fi
+  if [ -z "$node" ]; then
+    echo "$name: needs Node.js 24 or later, and PATH has ${version}: install it from https://nodejs.org (on Linux with glibc, this command fetches it if npm can reach its registry)" >&2
     exit 1
   fi
-  node=node
 fi
 # glibc has a pool of memory for each thread by default, of which some megabytes stay unused.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"

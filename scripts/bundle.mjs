@@ -39,8 +39,15 @@ const requiredHttp = {
   load: { filter: { id: /^\0http\.cjs$/ }, handler: () => "module.exports = require('node:http');" },
 };
 
+/** The libraries only require modules of Node.js. In a user's CommonJS bundle, `import.meta.url` is undefined. */
+const requireAnywhere = {
+  name: 'require-anywhere',
+  renderChunk: (code) => code.replaceAll('createRequire(import.meta.url)', 'createRequire(process.execPath)'),
+};
+
 /** The constants that src/platform/product.ts and src/platform/storage/file-thread.ts declare, as code. */
-const define = { SWARMKIT_BUILD: JSON.stringify(currentCommit()) };
+const { version } = JSON.parse(readFileSync(`${cwd}package.json`, 'utf8'));
+const define = { SWARMKIT_BUILD: JSON.stringify(currentCommit()), SWARMKIT_VERSION: JSON.stringify(version) };
 const bundledModules = new Set();
 
 rmSync(directory, { recursive: true, force: true });
@@ -75,6 +82,7 @@ async function writeLibraries() {
   const groups = [{ name: 'version', test: /\/sim\/require-node-version\.js$/, includeDependenciesRecursively: false }];
   for (const { fileName, code } of await bundle(LIBRARIES, { format: 'esm', codeSplitting: { groups }, ...names }, [
     requiredHttp,
+    requireAnywhere,
   ])) {
     writeFileSync(`${directory}/${fileName}`, code);
   }

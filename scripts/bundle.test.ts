@@ -1,7 +1,10 @@
 // Runs the bundled libraries, as programs import them. Other tests import the modules, which hides a bundler's faults.
 import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { promisify } from 'node:util';
-import { expect, it } from 'vitest';
+import { build } from 'rolldown';
+import { expect, it, onTestFinished } from 'vitest';
 
 async function node(...args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, args)).stdout;
@@ -58,4 +61,30 @@ it('embeds nodes that print nothing, take no signals, and let the process end', 
 it('loads swarmkit-ts/client', async () => {
   const script = "console.log(typeof (await import('swarmkit-ts/client')).connect)";
   expect(await node('--input-type=module', '--eval', script)).toBe('function\n');
+});
+
+it.each(['esm', 'cjs'] as const)("runs from a user's bundle in the format %s, far from the package", async (format) => {
+  const directory = mkdtempSync(`${tmpdir()}/bundled-`);
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = `${directory}/app.${format === 'esm' ? 'mjs' : 'cjs'}`;
+  // As with esbuild, CommonJS has no `import.meta`.
+  const define = format === 'cjs' ? { 'import.meta.url': 'undefined' } : {};
+  const input = 'test/support/installation/bundled-app.ts';
+  // tsconfig.json would lead to the sources.
+  await build({
+    input,
+    tsconfig: false,
+    platform: 'node',
+    transform: { define },
+    output: { file, format, codeSplitting: false },
+  });
+  const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { readonly version: string };
+  const [running, refusal] = (await node(file, `${directory}/state`)).split('\n');
+  expect([running?.split('+')[0], refusal]).toEqual([version, expect.stringContaining('mark swarmkit-ts as external')]);
+});
+
+it("says that the README's program needs a newer Node.js, in a syntax that an old one knows", () => {
+  const [, program] = /^```ts\n(.*?)^```/ms.exec(readFileSync('README.md', 'utf8')) ?? [];
+  expect(program).toContain('startNode(');
+  expect(program).not.toMatch(/\busing\b/);
 });

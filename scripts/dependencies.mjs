@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 
 import { lockCheckout } from './checkout-lock.mjs';
 import { hashOf, npm, readStamp, root, say, writeStamp } from './steps.mjs';
@@ -32,7 +32,8 @@ export function lockedPackages() {
   const isMeant = (values, own) => values === undefined || values.includes(own);
   return Object.entries(packages)
     .map(([path, entry]) => ({ ...entry, path }))
-    .filter(({ path, optional, os, cpu }) => path !== '' && (!optional || (os !== undefined && cpu !== undefined)))
+    .filter(({ path, link }) => path.startsWith('node_modules/') && !link)
+    .filter(({ optional, os, cpu }) => !optional || (os !== undefined && cpu !== undefined))
     .filter(
       ({ os, cpu, libc }) => isMeant(os, process.platform) && isMeant(cpu, process.arch) && isMeant(libc, ownLibc),
     );
@@ -47,8 +48,8 @@ export function hasGlibc() {
 async function replaceDependencies() {
   const staging = `${mkdtempSync(`${root}.tmp/install-`)}/`;
   process.on('exit', () => rmSync(staging, { recursive: true, force: true, maxRetries: 10, retryDelay: 200 }));
-  for (const name of ['package.json', 'package-lock.json', '.npmrc']) {
-    if (existsSync(`${root}${name}`)) copyFileSync(`${root}${name}`, `${staging}${name}`);
+  for (const name of ['package.json', 'package-lock.json', '.npmrc', 'scripts/node-runtime/package.json']) {
+    if (existsSync(`${root}${name}`)) cpSync(`${root}${name}`, `${staging}${name}`);
   }
   const remedy = 'Nothing was changed. It needs the npm registry: check the network and run this again.';
   for (let attempt = 1; ; attempt++) {

@@ -35,6 +35,8 @@ touch node_modules/.package-lock.json
 const PACKAGES = {
   'node_modules/tool': { version: '2', dev: true },
   'node_modules/library': { version: '2' },
+  'node_modules/linked': { resolved: 'scripts/linked', link: true },
+  'scripts/linked': { name: 'linked', dev: true },
   'node_modules/foreign': { version: '2', optional: true, os: ['aix'], cpu: ['ppc64'] },
 };
 

@@ -24,4 +24,3 @@ export * from './tls-renewer.js';
 export * from './unlock-key.js';
 export * from './user-ca.js';
 export * from './web-certificate.js';
-export * from './x509.js';

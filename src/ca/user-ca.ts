@@ -5,8 +5,7 @@ import { parseCsr } from './csr.js';
 import { generateKey, keyPem, parsePrivateKey, signingAlgorithm, type PrivateKey } from './keys.js';
 import { createCsr } from './node-csr.js';
 import { serialNumber } from './signing.js';
-import { alternativeNames } from './web-certificate.js';
-import { x509 } from './x509.js';
+import { alternativeNames, x509 } from './x509.js';
 
 const YEAR_MS = 365 * DAY_MS;
 const CA_VALIDITY_MS = 30 * YEAR_MS;

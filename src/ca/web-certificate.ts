@@ -1,10 +1,9 @@
-import { isIP } from 'node:net';
 import { DAY_MS } from '../base/index.js';
 
 import type { Random } from '../base/index.js';
 import { sha256Hex, type WebCrypto } from './crypto.js';
 import { generateKey, keyPem, signingAlgorithm } from './keys.js';
-import { x509 } from './x509.js';
+import { alternativeNames, x509 } from './x509.js';
 
 const VALIDITY_MS = 730 * DAY_MS;
 
@@ -41,12 +40,6 @@ export async function createWebCertificate(
     crypto,
   );
   return { certificatePem: `${certificate.toString('pem').trimEnd()}\n`, keyPem: keyPem(key) };
-}
-
-export function alternativeNames(names: readonly string[]): x509.Extension {
-  return new x509.SubjectAlternativeNameExtension(
-    names.map((value) => ({ type: isIP(value) === 0 ? ('dns' as const) : ('ip' as const), value })),
-  );
 }
 
 /** The SHA-256 fingerprint as browsers show it: `AB:CD:…`. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 
@@ -8,6 +9,7 @@ import { joinTokenIn, parseJoinToken, parseUnlockKey } from '../ca/index.js';
 import { ClientError } from '../client/types.js';
 import { checkSocketPath } from '../daemon/socket-path.js';
 import type { DaemonSettings } from '../daemon/settings.js';
+import { NETWORK_PROGRAM } from '../platform/product.js';
 import type { NodeOptions } from './types.js';
 
 const DEFAULT_ENGINE = 'unix:///var/run/docker.sock';
@@ -115,6 +117,8 @@ function peersProblem({ peers, secret, join, advertise, listen }: NodeOptions): 
 function combinationProblem(options: NodeOptions): string | undefined {
   const { engineAddr, executor, dockerSocket } = options;
   if (engineAddr !== undefined && executor !== 'docker') return "engineAddr is only for the executor 'docker'";
+  if (executor === 'docker' && !existsSync(NETWORK_PROGRAM))
+    return "the executor 'docker' starts programs of this package, which a bundle lacks: mark swarmkit-ts as external";
   if (options.encrypt !== undefined && options.join !== undefined)
     return 'encrypt is only for a new swarm: leave it out with join';
   if (dockerSocket === undefined) return undefined;

@@ -3,19 +3,21 @@ import { fileURLToPath } from 'node:url';
 
 /** Set by `scripts/bundle.mjs`; undeclared if the modules run without bundling. */
 declare const SWARMKIT_BUILD: { readonly commit: string; readonly time: string };
+declare const SWARMKIT_VERSION: string;
 
-const manifest = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
-  readonly version: string;
-};
+const VERSION =
+  typeof SWARMKIT_VERSION === 'undefined'
+    ? (JSON.parse(readFileSync(pathOf('package.json'), 'utf8')) as { readonly version: string }).version
+    : SWARMKIT_VERSION;
 
 /** Commit of the build and its time (RFC 3339). Both are empty if the build had no repository. */
 export const BUILD = typeof SWARMKIT_BUILD === 'undefined' ? { commit: '', time: '' } : SWARMKIT_BUILD;
 
 /** The package version, with the commit as build metadata: `1.2.3+39864cf`. */
-export const PRODUCT_VERSION = BUILD.commit === '' ? manifest.version : `${manifest.version}+${BUILD.commit}`;
+export const PRODUCT_VERSION = BUILD.commit === '' ? VERSION : `${VERSION}+${BUILD.commit}`;
 
-export const SWARMD_PATH = fileURLToPath(new URL('../../bin/swarmd', import.meta.url));
-export const NETWORK_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-network.cjs', import.meta.url));
+export const SWARMD_PATH = pathOf('bin/swarmd');
+export const NETWORK_PROGRAM = pathOf('dist/programs/swarmd-network.cjs');
 
 /** Newest Docker Engine API version served. */
 export const API_VERSION = '1.55';
@@ -23,4 +25,10 @@ export const API_VERSION = '1.55';
 /** Oldest Docker Engine API version served. */
 export const MIN_API_VERSION = '1.24';
 
-export const COPY_PROGRAM = fileURLToPath(new URL('../../dist/programs/swarmd-copy.cjs', import.meta.url));
+export const COPY_PROGRAM = pathOf('dist/programs/swarmd-copy.cjs');
+
+/** A file of the package. A user's bundle has none of them, and as CommonJS not even a URL of its own. */
+function pathOf(file: string): string {
+  const here = import.meta.url as string | undefined;
+  return here === undefined ? `swarmkit-ts/${file}` : fileURLToPath(new URL(`../../${file}`, here));
+}

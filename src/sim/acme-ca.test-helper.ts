@@ -1,7 +1,8 @@
 import { createHash, createPublicKey, verify, type JsonWebKey } from 'node:crypto';
 
 import type { Clock } from '../base/index.js';
-import { generateKey, keyPem, signingAlgorithm, x509, type PrivateKey } from '../ca/index.js';
+import { generateKey, keyPem, signingAlgorithm, type PrivateKey } from '../ca/index.js';
+import { x509 } from '../ca/x509.js';
 import type { WebAnswer, WebRequest } from '../features/proxy/manager/index.js';
 import { SIM_CRYPTO } from './crypto.js';
 import type { SimInternet } from './internet.js';

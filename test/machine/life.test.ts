@@ -112,7 +112,7 @@ onSystemd('the life of a machine', () => {
     // A later version with another network program, without a second build.
     await machine.ok(`cd ${ROOT}; npm pkg set version=99.0.0 scripts.prepare=true
       echo >>dist/programs/swarmd-network.cjs`);
-    await withNpm(machine, `cd ${ROOT}; ${linesOf('Upgrade by npm')}`);
+    await withNpm(machine, `cd ${ROOT}; ${linesOf('Install by npm')} --upgrade`);
     await machine.until(`test ! -e /proc/${network}`);
     await expectSwarm();
     expect(await containers()).toBe(before);

@@ -4,6 +4,7 @@ import {
   existsSync,
   globSync,
   mkdirSync,
+  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -24,11 +25,22 @@ import { converged } from '../../support/lab/swarm.js';
 /** A deployment builds and starts tasks, beside other test files. */
 const LONG = { timeout: 300_000 };
 
+/** What the installed package may take, with the native library that this test leaves out. */
+const BYTES_MAX = 35e6 - 2.5e6;
+
+/** Installs this repository's Node.js for `npm install NAME@VERSION --prefix DIRECTORY`. */
+const NPM = `#!/bin/sh
+[ "$1" = install ] && [ -z "$OFFLINE" ] || exit 1
+bin=$4/node_modules/\${2%@*}/bin
+mkdir -p "$bin"
+ln -s '${NODE}' "$bin/node"
+`;
+
 const PROGRAMS = ['swarmd', 'swarmctl', 'swarm', 'swarm-rafttool'];
 
 /**
  * Installs the tarball of this repository with npm in another directory. It contacts no registry: the only external
- * dependencies of the programs, those for the runtime, are links to this repository's.
+ * dependency is a link to this repository's, and a stand-in for npm hands out its Node.js.
  */
 requires({ cli: true })('the package', () => {
   const lab = useLab();
@@ -36,28 +48,32 @@ requires({ cli: true })('the package', () => {
   const bin = `${home}/node_modules/.bin`;
   const path = `${home}/old:${process.env['PATH']}`;
 
+  let installed: { readonly commands: readonly string[]; readonly bytes: number };
+
   beforeAll(async () => {
     const tarball = await packCheckout(home);
-    const runtimes = globSync(`${ROOT}node_modules/node-linux-*`);
     writeFileSync(`${home}/package.json`, '{ "type": "module" }');
-    await npm(home, [
-      'install',
-      '--offline',
-      '--ignore-scripts',
-      `${ROOT}node_modules/@bufbuild/protobuf`,
-      ...runtimes,
-      tarball,
-    ]);
+    await npm(home, ['install', '--offline', '--ignore-scripts', `${ROOT}node_modules/@bufbuild/protobuf`, tarball]);
+    installed = {
+      commands: readdirSync(bin),
+      bytes: Number.parseInt((await runCommand('du', ['-sLB1', `${home}/node_modules`])).stdout, 10),
+    };
     for (const name of ['deploy-shop.ts', 'shop']) {
       cpSync(`${home}/node_modules/swarmkit-ts/examples/${name}`, `${home}/${name}`, { recursive: true });
     }
     mkdirSync(`${home}/old`);
     writeFileSync(`${home}/old/node`, '#!/bin/sh\n[ "$1" = --version ] && echo v20.11.0\n', { mode: 0o755 });
+    writeFileSync(`${home}/old/npm`, NPM, { mode: 0o755 });
   });
 
   function run(program: string, args: readonly string[]): Promise<CommandResult> {
     return runCommand(`${bin}/${program}`, args, { env: { PATH: path } });
   }
+
+  it("is small, and adds no node to the project's scripts", () => {
+    expect(installed.commands.toSorted()).toEqual([...PROGRAMS, 'swarmkit-ts'].sort());
+    expect(installed.bytes).toBeLessThan(BYTES_MAX);
+  });
 
   it('has every program, which works even with an older Node.js in PATH', async () => {
     const version = expect.stringMatching(/^(swarm version )?\d+\.\d+\.\d+/);
@@ -122,7 +138,6 @@ requires({ cli: true })('the package', () => {
     const types = ['--types', 'node', '--typeRoots', `${ROOT}node_modules/@types`];
     const options = [
       '--noEmit',
-      '--skipLibCheck',
       '--strict',
       '--module',
       'nodenext',
@@ -203,12 +218,12 @@ requires({ cli: true })('the package', () => {
     });
   });
 
-  it('names the required Node.js version if npm has installed none', async () => {
-    for (const runtime of globSync(`${home}/node_modules/node-linux-*`)) rmSync(runtime);
-    expect(await run('swarmctl', ['node', 'ls'])).toEqual({
+  it('names the required Node.js version if npm cannot fetch it', async () => {
+    rmSync(`${home}/node_modules/swarmkit-ts/node_modules`, { recursive: true, force: true });
+    expect(await runCommand(`${bin}/swarmctl`, ['node', 'ls'], { env: { PATH: path, OFFLINE: '1' } })).toEqual({
       code: 1,
       stdout: '',
-      stderr: expect.stringMatching(/^swarmctl: needs Node\.js 24 or later, and PATH has v20\.11\.0: install .*\n$/),
+      stderr: expect.stringMatching(/^swarmctl: needs Node\.js 24 or later, and PATH has v20\.11\.0: install .*\n$/m),
     });
   });
 });

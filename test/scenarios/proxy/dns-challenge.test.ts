@@ -4,7 +4,7 @@ import { assert, expect, it } from 'vitest';
 
 import { Control, Logs, Operator, Tunnels } from '../../../src/api/index.js';
 import { Code, DAY_MS, NEVER, SILENT_LOGGER } from '../../../src/base/index.js';
-import { x509 } from '../../../src/ca/index.js';
+import { x509 } from '../../../src/ca/x509.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { stateFingerprint } from '../../../src/features/backups/manager/state-plan.js';
 import { writeBackup } from '../../../src/features/operator/manager/index.js';

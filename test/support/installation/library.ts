@@ -23,9 +23,7 @@ export async function compileLibraryFiles(project: string): Promise<void> {
   for (const name of EXAMPLES) copyFileSync(`${installed}/examples/${name}`, `${project}/${name}`);
 
   const flags = /^npx tsc (--strict .*) \*\.ts$/m.exec(blocksOf(guide, 'sh').join())?.[1] ?? 'no flags in the guide';
-  await compile(project, [...words(flags), ...files.keys()]);
-  // Only the simulation's types need that flag.
-  await compile(project, [...words(flags).filter((flag) => flag !== '--skipLibCheck'), ...EXAMPLES]);
+  await compile(project, [...words(flags), ...files.keys(), ...EXAMPLES]);
 }
 
 /** The blocks of the guide in a checkout or an installed package, by the names in their first lines. */

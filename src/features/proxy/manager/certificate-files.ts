@@ -8,12 +8,11 @@ import {
   parsePem,
   parsePrivateKey,
   pemText,
-  toX509,
-  x509,
   type Certificate,
   type PrivateKey,
   type WebCrypto,
 } from '../../../ca/index.js';
+import { toX509, x509 } from '../../../ca/x509.js';
 import { hostName } from '../model/index.js';
 import { AcmeError } from './acme-client.js';
 
