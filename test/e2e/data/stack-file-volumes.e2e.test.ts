@@ -1,0 +1,85 @@
+import { writeFile } from 'node:fs/promises';
+
+import { beforeAll, expect, it } from 'vitest';
+
+import { words } from '../../support/engines/docker-cli.js';
+import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
+import { useLab } from '../../support/lab/lab.js';
+import { converged, nodeIs, SHORT_HEARTBEAT, tasksOf } from '../../support/lab/swarm.js';
+import { waitFor } from '../../support/lab/wait.js';
+import { requires } from '../../support/runner/requirements.js';
+
+const LONG = { timeout: 420_000 };
+const WAIT_LIMIT = { timeoutMs: 120_000 };
+
+/** Each task adds the row `version` to its volume. */
+function stackFile(version: number): string {
+  const db = {
+    image: 'busybox',
+    command: ['sh', '-c', `trap exit TERM; echo ${version} >>/data/rows; sleep 9999 & wait`],
+    networks: ['host'],
+    volumes: ['pg:/data'],
+    deploy: { restart_policy: { delay: '0s' } },
+  };
+  return JSON.stringify({
+    version: '3.8',
+    services: { db },
+    networks: { host: { external: true } },
+    volumes: { pg: {} },
+  });
+}
+
+requires(MACHINES)('the volumes of a stack file without labels', () => {
+  const lab = useLab();
+  let m1: OurMachine;
+  let w1: OurMachine;
+
+  beforeAll(async () => {
+    const network = await lab.network();
+    const start = async (name: string): Promise<OurMachine> => addSwarmd(lab, await startMachine(lab, network, name));
+    [m1, w1] = await Promise.all([start('m1'), start('w1')]);
+    await m1.docker.ok([...words(`swarm init --advertise-addr ${m1.address}`), ...SHORT_HEARTBEAT]);
+    await joinWorker(m1, w1);
+  }, LONG.timeout);
+
+  const volumesOn = ({ engine }: OurMachine) => engine.lines(words('volume ls --quiet'));
+  const rowsOn = ({ engine }: OurMachine) =>
+    engine.lines(words('run --rm --network none --volume shop_pg:/data busybox cat /data/rows'));
+  const setAvailability = (node: string, to: string) => m1.docker.ok(words(`node update --availability ${to} ${node}`));
+  const waitsFor = (service: string, reason: string) =>
+    waitFor(
+      `a task to wait, because ${reason}`,
+      async () => (await tasksOf(m1.docker, service)).some(({ Error }) => Error.includes(reason)),
+      WAIT_LIMIT,
+    );
+
+  async function deploy(version: number): Promise<void> {
+    const path = `${lab.makeDirectory()}/stack.json`;
+    await writeFile(path, stackFile(version));
+    await m1.docker.ok(words(`stack deploy --resolve-image never --compose-file ${path} shop`));
+    await converged(m1.docker, 'shop_db', 1, WAIT_LIMIT);
+    await waitFor(`row ${version}`, async () => (await rowsOn(w1).catch(() => [])).at(-1) === `${version}`, WAIT_LIMIT);
+  }
+
+  it('keep their task through updates, a drain and the loss of its node', LONG, async () => {
+    await setAvailability('m1', 'pause');
+    await deploy(1);
+    await setAvailability('m1', 'active');
+    await deploy(2);
+
+    await setAvailability('w1', 'drain');
+    await waitsFor('shop_db', 'its volume shop_pg is on w1, which is drained');
+    await setAvailability('w1', 'active');
+    await converged(m1.docker, 'shop_db', 1, WAIT_LIMIT);
+
+    await w1.swarmd.kill();
+    await nodeIs(m1.docker, 'w1', 'Down', WAIT_LIMIT);
+    await waitsFor('shop_db', 'its volume shop_pg is on w1, which is down');
+    await w1.swarmd.startActive();
+    await deploy(3);
+
+    expect([...new Set(await rowsOn(w1))]).toEqual(['1', '2', '3']);
+    expect(await volumesOn(m1)).toEqual([]);
+    expect(await m1.docker.ok(words('service inspect shop_db'))).not.toContain('NODE.id');
+  });
+});
