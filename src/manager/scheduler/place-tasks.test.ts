@@ -2,10 +2,11 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
 import {
+  Mount_Type,
   NodeStatus_State,
   PortConfig_PublishMode,
-  taskState,
   TaskState,
+  taskState,
   type Node,
   type Service,
   type Task,
@@ -54,6 +55,17 @@ describe('ranking', () => {
     const nodes = [node('a'), node('b'), node('c')];
     const before = [...running(1, 'a'), ...running(3, 'b', { serviceId: 'x' }), ...running(2, 'c', { serviceId: 'x' })];
     expect(short(decisions(stateOf(nodes, [...before, ...tasks(4)])))).toEqual(['t0>c', 't1>b', 't2>a', 't3>c']);
+  });
+
+  it('prefers the node to which the disk of a volume plugin is attached, while that fits', () => {
+    const mounts = [{ type: Mount_Type.VOLUME, source: 'disk', volumeOptions: { driverConfig: { name: 'rexray' } } }];
+    const init: TaskInit = { slot: 1n, spec: { runtime: { case: 'container', value: { mounts } } } };
+    const placedBeside = (a: Node): readonly string[] => {
+      const before = [runningTask('old', 'a', init), ...running(3, 'a', { serviceId: 'x' })];
+      return short(decisions(stateOf([a, nodeWith('b', {})], [...before, task('new', init)])));
+    };
+    expect(placedBeside(nodeWith('a', {}))).toEqual(['new>a']);
+    expect(placedBeside(node('a', { status: { state: NodeStatus_State.DOWN } }))).toEqual(['new>b']);
   });
 
   it('takes no more steps for a small service when there are many nodes', () => {

@@ -6,13 +6,14 @@ import {
   type Task,
   type VolumeAttachment,
 } from '../../api/index.js';
+import { movedFrom } from '../../specs/labels.js';
 import type { ClusterState } from './cluster-state.js';
 import { mayOutlastDrain, onDrainingHome } from './draining-homes.js';
 import type { Pipeline } from './filters.js';
 import { GroupPlacement, type PlacementContext } from './group-placement.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
 import type { RefusedGroup } from './refused-tasks.js';
-import { requestKey, type Requirements } from './requirements.js';
+import { mountsPluginVolume, requestKey, type Requirements } from './requirements.js';
 
 /** Assigns a task to a node, or confirms the node that it was created with. */
 export interface Assignment {
@@ -68,7 +69,7 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
   if (restarted.length > 0) yield { decisions: restarted, effort: restarted.length * EFFORT_PER_TASK };
   const placed = new Set(restarted.map(({ task }) => task));
   const unplaced = wanted.filter((task) => task.nodeId === '' && !placed.has(task));
-  const returning = assignToCopies(state, unplaced, context);
+  const returning = [...assignToCopies(state, unplaced, context), ...assignToDisks(state, unplaced, context)];
   if (returning.length > 0) yield { decisions: returning, effort: returning.length * EFFORT_PER_TASK };
   for (const { task } of returning) placed.add(task);
   const others = unplaced.filter((task) => !placed.has(task));
@@ -209,6 +210,19 @@ function assignToCopies(state: ClusterState, tasks: readonly Task[], { nowMs }: 
   const placed = new Set(asBefore.map(({ task }) => task));
   const others = replicas.filter((task) => !placed.has(task));
   return [...asBefore, ...others.flatMap((task) => toUnusedCopy(task, affinities.nodesWithCopies(task)))];
+}
+
+/**
+ * Gives tasks with the volume of a plugin the node of their slot's last task if it fits, because their disk is attached
+ * there. A task that is being moved away is left out.
+ */
+function assignToDisks(state: ClusterState, tasks: readonly Task[], { nowMs }: PlacingContext): readonly Assignment[] {
+  return tasks.flatMap((task) => {
+    if (!mountsPluginVolume(task) || movedFrom(task) !== undefined || state.task(task.id)?.nodeId !== '') return [];
+    const info = state.node(state.homes.of(task) ?? '');
+    if (info === undefined || info.recentFailures(task, nowMs) >= FAILURES_MAX) return [];
+    return assignInPlace(state, task, state.pipeline(task), CHOSEN, info.node.id) ?? [];
+  });
 }
 
 /**

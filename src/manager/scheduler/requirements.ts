@@ -130,6 +130,10 @@ export function reservationsOf(task: Task): Pick<SpecRequirements, 'nanoCpus' | 
   return ofSpec(task.spec);
 }
 
+export function mountsPluginVolume(task: Task): boolean {
+  return ofSpec(task.spec).volumePlugins.length > 0;
+}
+
 /** Ports that the task publishes directly on its node, as `protocol/port`. */
 export function hostPortsOf(task: Task): readonly string[] {
   const { privatePorts } = ofSpec(task.spec);

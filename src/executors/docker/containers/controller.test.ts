@@ -117,6 +117,40 @@ it('warns once about an engine with the firewall backend nftables, and names the
   ]);
 });
 
+describe('a task that is held back', () => {
+  function controllerWith(driver: string): DockerController {
+    const volumeOptions = driver === '' ? {} : { driverConfig: { name: driver } };
+    const mounts = [{ type: Mount_Type.VOLUME, source: 'disk', target: '/data', volumeOptions }];
+    const spec = { runtime: { case: 'container' as const, value: { image: 'nginx', mounts } } };
+    const task = create(TaskSchema, { id: 'task2', slot: 1n, desiredState: TaskState.READY, spec });
+    return executor.controller(task, DEPENDENCIES) as DockerController;
+  }
+
+  it.each([
+    ['its mount names', 'rexray'],
+    ['an external volume has', ''],
+  ])('gets its image, but its container only at the start, if %s a plugin', async (_, driver) => {
+    engine.mishap = ({ url }, response) =>
+      url?.endsWith('/volumes/disk') === true && !!response.end('{"Driver":"rexray"}');
+    const held = controllerWith(driver);
+    await held.prepare(NEVER);
+    expect([engine.images.size > 0, engine.made]).toEqual([true, 0]);
+    await held.start(NEVER);
+    expect([...engine.containers.values()]).toMatchObject([{ status: 'running' }]);
+  });
+
+  it('is rejected if its image is missing', async () => {
+    engine.mishap = ({ url }, response) =>
+      url?.includes('/images/') === true && !!response.writeHead(404).end('{"message":"No such image"}');
+    await expect(controllerWith('rexray').prepare(NEVER)).rejects.toThrow('No such image');
+  });
+
+  it('gets its container at once if its volume is local', async () => {
+    await controllerWith('local').prepare(NEVER);
+    expect(engine.made).toBe(1);
+  });
+});
+
 describe('a preview', () => {
   const previewWith = (container: object) =>
     create(TaskSchema, {

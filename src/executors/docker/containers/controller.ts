@@ -68,6 +68,7 @@ import { writeRoutes } from './proxy-folder.js';
 import { containerStatusOf, failureOf, hasEnded, healthOf, portStatusOf } from './status.js';
 import { StepRunner } from './step-runner.js';
 import { TaskNetworks } from '../networks/task-networks.js';
+import { mountsPluginVolume } from '../volumes/plugin-volumes.js';
 
 /** How often `logs --follow` retries while the engine is unreachable. */
 const LOG_RETRY_MS = 500;
@@ -91,6 +92,8 @@ export class DockerController implements Controller {
   #mayHaveRun: boolean;
   /** False while a container that was removed before its start is made again. */
   #isPrepared = true;
+  /** Set if the container is only created at the start: see {@link mountsPluginVolume}. */
+  #isCreatedLate = false;
   /** Aborted once the task must not run any more. Ends the image pull, which may span several operations. */
   readonly #life = new AbortController();
   readonly #name: string;
@@ -130,7 +133,8 @@ export class DockerController implements Controller {
   }
 
   prepare(signal: AbortSignal): Promise<void> {
-    return this.#releasingOnFailure(this.#prepare(signal), signal);
+    const isHeldBack = this.#task.desiredState === TaskState.READY;
+    return this.#releasingOnFailure(this.#prepare(signal, isHeldBack), signal);
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {
@@ -295,12 +299,17 @@ export class DockerController implements Controller {
     throw new SwarmError(Code.FAILED_PRECONDITION, refusal);
   }
 
-  async #prepare(signal: AbortSignal): Promise<void> {
+  /** @param isHeldBack whether the task may not start yet, because an earlier one may still run. */
+  async #prepare(signal: AbortSignal, isHeldBack = false): Promise<void> {
     await this.#checkRights(signal);
     await orAborted(this.#making, signal);
     const existing = await this.#find(signal);
-    if (existing === undefined) await this.#make(signal);
-    else if (existing.State.Status === 'created') await this.#networks.make(signal);
+    if (existing === undefined) {
+      const { mounts } = containerSpec(this.#task);
+      this.#isCreatedLate = isHeldBack && (await mountsPluginVolume(this.#engine, mounts, signal));
+      await this.#make(signal);
+      if (this.#isCreatedLate) return;
+    } else if (existing.State.Status === 'created') await this.#networks.make(signal);
     else return;
     // An earlier attempt may have ended before the container was in all its networks.
     const { uses } = this.#networks;
@@ -317,6 +326,7 @@ export class DockerController implements Controller {
   ): Promise<'ended' | void> {
     this.#networks.keep();
     await this.#checkRights(signal);
+    if (this.#isCreatedLate) await this.#prepare(signal);
     const container = await this.#replaceIfOutdated(await this.#prepared(signal), signal);
     if (container.State.Status === 'created') await this.#startCreated(container, signal);
     else await this.#networks.restore(signal);
@@ -418,11 +428,18 @@ export class DockerController implements Controller {
     // Only a task on standby is checked. Others just try to start, because some images declare the wrong architecture.
     if (isStandingBy(this.#task)) await checkArchitecture(this.#engine, imageName(image), signal);
     try {
+      if (this.#isCreatedLate) return await this.#checkImage(signal);
       await this.#steps.beforeCreate(signal);
       await this.#create(await this.#clusterVolumes(signal), signal);
     } catch (error) {
       throw withPullFailure(error, failure);
     }
+  }
+
+  /** Without a container, nothing else would reject the task for a missing image before the old task is stopped. */
+  async #checkImage(signal: AbortSignal): Promise<void> {
+    const image = imageName(containerSpec(this.#task).image);
+    await this.#engine.call({ method: 'GET', path: `/images/${encodeURIComponent(image)}/json` }, signal);
   }
 
   /** Returns why the pull failed: the engine may have the image anyway. Throws if the engine was unreachable. */
