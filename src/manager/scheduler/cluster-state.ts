@@ -17,6 +17,7 @@ import { NodesByLoad } from './nodes-by-load.js';
 import { RefusedTasks, type RefusedGroup } from './refused-tasks.js';
 import { requirementsOf } from './requirements.js';
 import { SlotHomes } from './slot-homes.js';
+import { SlotVolumes } from './slot-volumes.js';
 import { VolumeSet } from './volume-set.js';
 
 /** Shorter than the time for which a feature's error is reported. */
@@ -37,6 +38,7 @@ export class ClusterState {
   readonly affinities: Affinities;
   readonly byLoad = new NodesByLoad();
   readonly homes = new SlotHomes();
+  readonly #slotVolumes = new SlotVolumes((id) => this.volumes.get(id));
   readonly #nodes = new Map<string, NodeInfo>();
   #nodeList: readonly NodeInfo[] | undefined;
   /** Tasks in the states from PENDING to RUNNING. */
@@ -80,7 +82,9 @@ export class ClusterState {
   /** The filters for a task. Published ports need a node that serves them only if the cluster has one. */
   pipeline(task: Task, affinity = this.affinities.of(task)): Pipeline {
     const required = requirementsOf(task, this.#mesh.size > 0);
-    return new Pipeline(affinity === undefined ? required : { ...required, ...affinity }, this.volumes);
+    const volumeChoice = this.#slotVolumes.choiceFor(task);
+    if (affinity === undefined && volumeChoice === undefined) return new Pipeline(required, this.volumes);
+    return new Pipeline({ ...required, ...affinity, ...(volumeChoice && { volumeChoice }) }, this.volumes);
   }
 
   task(id: string): Task | undefined {
@@ -166,6 +170,7 @@ export class ClusterState {
         if (event.table !== 'service' || event.kind !== 'remove') return undefined;
         for (const info of this.nodes) info.forgetFailures(event.object.id);
         this.homes.forget(event.object.id);
+        if (this.#slotVolumes.forget(event.object.id)) this.#capacityGrew = true;
         return undefined;
       default:
         return undefined;
@@ -183,6 +188,7 @@ export class ClusterState {
   /** Updates the task to its current version. */
   updateTask(task: Task, nowMs: number): FailureNote | undefined {
     const state = taskState(task);
+    if (this.#slotVolumes.note(task)) this.#capacityGrew = true;
     if (state < TaskState.PENDING) return undefined;
     if (state > TaskState.PENDING && this.#nodes.has(task.nodeId)) this.homes.note(task);
     if (state > TaskState.RUNNING) return this.#endTask(task, nowMs);

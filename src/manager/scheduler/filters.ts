@@ -157,9 +157,10 @@ const members: Filter = {
 const clusterVolumes: Filter = {
   name: 'volumes',
   applies: (required) => required.clusterMounts.length > 0,
-  passes: (required, info, volumes) => volumes.choose(required.clusterMounts, info.node) !== undefined,
+  passes: (required, info, volumes) =>
+    volumes.choose(required.clusterMounts, info.node, required.volumeChoice) !== undefined,
   explain: (nodes) => `cannot fulfill requested CSI volume mounts on ${counted(nodes, 'node')}`,
-  detail: (required, info, volumes) => volumes.refusalWords(required.clusterMounts, info.node),
+  detail: (required, info, volumes) => volumes.refusalWords(required.clusterMounts, info.node, required.volumeChoice),
 };
 
 /** What is left belongs to the other stacks. Unlike `disk`, it has no exception for the replacement of a task. */

@@ -300,7 +300,9 @@ function refuse(
 function assign(state: ClusterState, task: Task, info: NodeInfo, required: Requirements, message: string): Assignment {
   const generic = [...info.chooseGeneric(required.generic)];
   const volumes =
-    required.clusterMounts.length === 0 ? [] : [...(state.volumes.choose(required.clusterMounts, info.node) ?? [])];
+    required.clusterMounts.length === 0
+      ? []
+      : [...(state.volumes.choose(required.clusterMounts, info.node, required.volumeChoice) ?? [])];
   const nodeId = info.node.id;
   state.assign({ ...task, nodeId, assignedGenericResources: generic, volumes });
   return { kind: 'assign', task, nodeId, generic, volumes, message };

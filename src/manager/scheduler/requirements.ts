@@ -25,6 +25,8 @@ import { isPreviewTask } from '../../specs/labels.js';
 import { needsOf, type Need } from '../../specs/needs.js';
 import { heldReservations } from '../../specs/preview-tasks.js';
 import { spreadsOf, type Spread } from '../../specs/spreads.js';
+import { mountsVolumeGroup } from './slot-volumes.js';
+import type { VolumeChoice } from './volume-set.js';
 
 /** What a task's spec requires of a node. Computed once for all tasks that share the spec. */
 interface SpecRequirements {
@@ -61,6 +63,8 @@ export interface Requirements extends SpecRequirements {
   readonly mates?: readonly Mate[];
   /** Set for a member of a replicated group. */
   readonly fellows?: Fellows | undefined;
+  /** Set for a replica that takes a cluster volume from a group. */
+  readonly volumeChoice?: VolumeChoice;
 }
 
 export interface Mate {
@@ -116,7 +120,8 @@ export function isAttachment({ spec }: Task): boolean {
 export function requestKey(task: Task, hasData = true): string {
   const version = task.specVersion === undefined ? signatureOf(task) : task.specVersion.index;
   const key = `${task.nodeId}/${task.serviceId}/${version}`;
-  return hasData && localVolumeSources(task.spec).length > 0 ? `${key}/${task.slot}` : key;
+  const differsBySlot = (hasData && localVolumeSources(task.spec).length > 0) || mountsVolumeGroup(task);
+  return differsBySlot ? `${key}/${task.slot}` : key;
 }
 
 function signatureOf(task: Task): string {

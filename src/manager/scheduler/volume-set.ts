@@ -17,6 +17,14 @@ import { counted } from '../../base/index.js';
 /** Prefix of a mount source that names a group of volumes instead of one. */
 const GROUP = 'group:';
 
+/** The name of the group, if the source of a mount names one. */
+export function groupOfSource(source: string): string | undefined {
+  return source.startsWith(GROUP) ? source.slice(GROUP.length) : undefined;
+}
+
+/** Whether a mount may get this volume of its group. */
+export type VolumeChoice = (mount: Mount, volume: Volume) => boolean;
+
 /** How one task uses a volume. */
 interface Usage {
   readonly nodeId: string;
@@ -36,6 +44,10 @@ export class VolumeSet {
 
   get size(): number {
     return this.#volumes.size;
+  }
+
+  get(volumeId: string): Volume | undefined {
+    return this.#volumes.get(volumeId)?.volume;
   }
 
   /** Updates the volume. Ignores one that its driver has not created yet. */
@@ -95,11 +107,12 @@ export class VolumeSet {
   }
 
   /** Chooses one volume per mount, so that the node can use all of them together; undefined when there are none. */
-  choose(mounts: readonly Mount[], node: Node): readonly VolumeAttachment[] | undefined {
+  choose(mounts: readonly Mount[], node: Node, choice?: VolumeChoice): readonly VolumeAttachment[] | undefined {
     const chosen: VolumeAttachment[] = [];
     for (const mount of mounts) {
       const taken = new Set(chosen.map((attachment) => attachment.id));
-      const id = this.#candidates(mount).find((candidate) => this.#isUsable(candidate, mount, node, taken))?.volume.id;
+      const id = this.#candidates(mount, choice).find((candidate) => this.#isUsable(candidate, mount, node, taken))
+        ?.volume.id;
       if (id === undefined) return undefined;
       chosen.push(create(VolumeAttachmentSchema, { id, source: mount.source, target: mount.target }));
     }
@@ -107,22 +120,22 @@ export class VolumeSet {
   }
 
   /** Why the node cannot have all of these mounts; empty when it can. */
-  refusalWords(mounts: readonly Mount[], node: Node): string {
-    const refused = mounts.find((mount) => this.choose([mount], node) === undefined);
-    if (refused === undefined) return this.choose(mounts, node) === undefined ? 'the mounts exclude each other' : '';
-    const candidates = this.#candidates(refused);
+  refusalWords(mounts: readonly Mount[], node: Node, choice?: VolumeChoice): string {
+    const refused = mounts.find((mount) => this.choose([mount], node, choice) === undefined);
+    if (refused === undefined)
+      return this.choose(mounts, node, choice) === undefined ? 'the mounts exclude each other' : '';
+    const allowed = this.#candidates(refused, choice);
+    const candidates = allowed.length > 0 ? allowed : this.#candidates(refused);
     if (candidates.length === 0) return `there is no volume ${refused.source}, or it has not been created yet`;
     const words = candidates.map((each) => this.#unusableWords(each, refused, node));
     return `volume ${refused.source}: ${[...new Set(words)].join('; ')}`;
   }
 
-  #candidates(mount: Mount): readonly VolumeInfo[] {
+  #candidates(mount: Mount, choice?: VolumeChoice): readonly VolumeInfo[] {
     const all = [...this.#volumes.values()];
-    if (!mount.source.startsWith(GROUP)) {
-      return all.filter(({ volume }) => volume.spec?.annotations?.name === mount.source);
-    }
-    const group = mount.source.slice(GROUP.length);
-    const inGroup = all.filter(({ volume }) => volume.spec?.group === group);
+    const group = groupOfSource(mount.source);
+    if (group === undefined) return all.filter(({ volume }) => volume.spec?.annotations?.name === mount.source);
+    const inGroup = all.filter(({ volume }) => volume.spec?.group === group && (choice?.(mount, volume) ?? true));
     // Tasks are shared out evenly among the volumes of a group.
     return inGroup.sort((a, b) => a.usages.size - b.usages.size || (a.volume.id < b.volume.id ? -1 : 1));
   }
