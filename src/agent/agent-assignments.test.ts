@@ -257,6 +257,36 @@ describe('assignments', () => {
     expect(storage.violations).toEqual([]);
   });
 
+  it('unpublish the volumes of a node that leaves, after its tasks have stopped', async () => {
+    const storage = new SimCsiStorage();
+    const { dispatcher, start, clock, executor } = world({ csiPlugins: storage.at('n1') });
+    const published = new Set<string>();
+    const stored = { name: 'v', request: {} as never, attached: new Set(['n1']), staged: new Set<string>(), published };
+    storage.volumes.set('storage-v', stored);
+    const volume = create(VolumeAssignmentSchema, {
+      id: 'v',
+      volumeId: 'storage-v',
+      driver: { name: 'sim-csi' },
+      accessMode: { accessType: { case: 'mount', value: {} } },
+    });
+    const mounts = [{ type: Mount_Type.CLUSTER, source: 'v', target: '/v' }];
+    const using = {
+      spec: { runtime: { case: 'container', value: { mounts } } },
+      volumes: [{ id: 'v', source: 'v', target: '/v' }],
+    };
+    const { agent } = start();
+    await agent.ready;
+    await clock.settle();
+    dispatcher.send(change({ case: 'volume', value: volume }), change(taskItem(newTask('t1', using))));
+    await clock.advance(20);
+    expect([executor.running(), published.size]).toEqual([['t1'], 1]);
+    const afterwards = agent
+      .unpublishVolumes('n1')
+      .then(() => [executor.running(), published.size, stored.staged.size]);
+    await clock.advance(20_000);
+    expect(await afterwards).toEqual([[], 0, 0]);
+  });
+
   it('withdraw the report that a volume is unpublished when a task needs it again', async () => {
     const { dispatcher, clock } = world();
     const reporter = new Reporter({ clock, log: SILENT_LOGGER });

@@ -263,6 +263,14 @@ export class Agent implements Component {
     return this.#removal.cleared.promise;
   }
 
+  /**
+   * Call it before the node leaves its swarm. If it has cluster volumes, this clears it as after a removal: the storage
+   * will detach them, which must not happen under a mounted file system.
+   */
+  async unpublishVolumes(nodeId: string): Promise<void> {
+    if (this.#worker.volumes.hasVolumes) await this.clear(nodeId);
+  }
+
   async #sessions(signal: AbortSignal): Promise<void> {
     while (!this.#copy.isSet && this.#removal === undefined) {
       signal.throwIfAborted();

@@ -11,7 +11,10 @@ export interface ClearNodeDeps {
   readonly log: Logger;
 }
 
-/** Stops and removes all tasks of a removed node, each with its grace period. Then it leaves the swarm's networks. */
+/**
+ * Stops and removes all tasks of a removed node, each with its grace period. Then it leaves the swarm's networks, and
+ * waits until its cluster volumes are unpublished.
+ */
 export async function clearNode(nodeId: string, deps: ClearNodeDeps, signal: AbortSignal): Promise<void> {
   const { executor, worker, clock, log } = deps;
   await worker.assign([], signal);
@@ -19,7 +22,8 @@ export async function clearNode(nodeId: string, deps: ClearNodeDeps, signal: Abo
     try {
       await worker.removeUnknown((await executor.listTasks?.(nodeId, signal)) ?? []);
       await worker.untilRemoved(signal);
-      return await executor.leaveNetworks?.(signal);
+      await executor.leaveNetworks?.(signal);
+      return await worker.volumes.untilUnpublished(signal);
     } catch (error) {
       signal.throwIfAborted();
       log.warn({ error: errorText(error) }, 'cannot remove the tasks and networks of this removed node, will retry');

@@ -181,6 +181,10 @@ export class Node implements SwarmNode {
     return await this.#life?.agent.features.prunes.listSpared(request, signal);
   }
 
+  async unpublishVolumes(): Promise<void> {
+    await this.#life?.agent.unpublishVolumes(this.#life.security.peer.nodeId);
+  }
+
   agentView(): AgentView | undefined {
     return this.#life?.agent.features.view();
   }

@@ -50,6 +50,8 @@ export interface SwarmNode extends Component {
   registryAuth?(image: string, signal: AbortSignal): Promise<string | undefined>;
   /** Asks the leader what a prune has to spare; undefined without a session. */
   listSpared?(request: ListSparedRequest, signal: AbortSignal): Promise<ListSparedResponse | undefined>;
+  /** Before the node leaves: if it has cluster volumes, stops its tasks and unpublishes them. May never resolve. */
+  unpublishVolumes?(): Promise<void>;
   /** Undefined until the node has an agent. */
   agentView?(): AgentView | undefined;
   /** The cluster object from the local manager, including its keys; undefined on workers. */

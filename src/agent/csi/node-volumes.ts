@@ -83,6 +83,16 @@ export class NodeVolumes {
     return this.#queue.run(signal);
   }
 
+  /** Whether a volume is published on this node, or may be. */
+  get hasVolumes(): boolean {
+    return this.#entries.size > 0;
+  }
+
+  /** Resolves when all volumes are unpublished. */
+  async untilUnpublished(signal: AbortSignal): Promise<void> {
+    for (const id of this.#entries.keys()) while (this.#entries.has(id)) await this.#changed(id, signal);
+  }
+
   /** Publishes the volume. */
   put(assignment: VolumeAssignment): void {
     const known = this.#entries.get(assignment.id);
@@ -227,6 +237,7 @@ export class NodeVolumes {
       return;
     }
     this.#entries.delete(id);
+    for (const resolve of this.#waiters.get(id)) resolve();
     if (current?.wanted === 'unpublished') this.#deps.onUnpublished(id);
   }
 

@@ -42,6 +42,7 @@ export class FakeNode implements SwarmNode {
   readonly #store: MemoryStore;
   readonly #clock: SimClock;
   stopped = false;
+  unpublishVolumes = (): Promise<void> => Promise.resolve();
 
   constructor(
     readonly options: NodeOptions,

@@ -426,6 +426,19 @@ describe('leave', () => {
     expect(world.node.status()).toMatchObject({ state: 'inactive', nodeAddr: '', dataPathAddr: '' });
   });
 
+  test('waits for the cluster volumes to be unpublished, but not forever', async () => {
+    const world = new LocalNodeWorld();
+    world.scripts = [{ role: 'swarm-worker' }];
+    await world.join();
+    world.last.unpublishVolumes = () => new Promise(() => undefined);
+    const leaving = world.node.leave(true);
+    await world.clock.advance(119_000);
+    expect(world.last.stopped).toBe(false);
+    await world.clock.advance(1_000);
+    await leaving;
+    expect(world.last.stopped).toBe(true);
+  });
+
   test('erases the state even if its tasks cannot be removed', async () => {
     const world = new LocalNodeWorld();
     world.scripts = [{ role: 'swarm-worker' }];

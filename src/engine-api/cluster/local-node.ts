@@ -18,7 +18,9 @@ import {
   LinkedController,
   NEVER,
   OneAtATime,
+  orAborted,
   sleep,
+  within,
   type Clock,
   type Disk,
   type Logger,
@@ -58,6 +60,9 @@ const ADDRESS_CHECK_BACK_OFF = { factorMs: GRID_MS, maxMs: 60_000 };
 
 /** A node with a new address may not become ready before other nodes have theirs. */
 const ADDRESS_READY_TIMEOUT_MS = 15_000;
+
+/** How long a node that leaves waits for its tasks to stop, and for its cluster volumes to be unpublished. */
+const UNPUBLISH_TIMEOUT_MS = 120_000;
 
 /** Deadline of every manager call. */
 export const REQUEST_TIMEOUT_MS = 20_000;
@@ -285,6 +290,7 @@ export class LocalNode {
       const runner = this.#runner;
       if (runner === undefined) throw new ApiError('unavailable', TEXTS.notInSwarm);
       if (!force) await this.#refuseLeave(runner);
+      await this.#unpublishVolumes();
       await runner.stop();
       const nodeId = runner.view()?.nodeId || (await this.#stateFile.nodeId());
       if (nodeId !== undefined) await this.#removeTasks(nodeId);
@@ -293,6 +299,17 @@ export class LocalNode {
       this.#runner = undefined;
       this.#start = undefined;
     });
+  }
+
+  /** A plugin or an engine that does not answer must not keep the node in its swarm. */
+  async #unpublishVolumes(): Promise<void> {
+    const unpublished = this.#activeNode()?.unpublishVolumes?.();
+    if (unpublished === undefined) return;
+    try {
+      await within(this.#deps.clock, UNPUBLISH_TIMEOUT_MS, NEVER, (signal) => orAborted(unpublished, signal));
+    } catch (error) {
+      this.#deps.log.error({ err: error }, 'cannot unpublish the cluster volumes of this node: unmount them by hand');
+    }
   }
 
   async #removeTasks(nodeId: string): Promise<void> {

@@ -282,6 +282,15 @@ requires({ volumeCli: true })('cluster volumes', () => {
     ]);
     expect(missing).toContain('secret not found: nope');
   });
+
+  it('are unpublished by a node that leaves', async () => {
+    await create('left');
+    await docker.ok(['node', 'update', '--availability', 'active', 'm']);
+    await service('leaver', 'left', ['--constraint', 'node.hostname==m']);
+    await converged(docker, 'leaver', 1);
+    await docker.ok(['swarm', 'leave', '--force']);
+    expect(plugin('m').callsAbout('vol-left').slice(-2)).toEqual(['NodeUnpublishVolume m', 'NodeUnstageVolume m']);
+  });
 });
 
 describe('plugins of a daemon', () => {
