@@ -1,4 +1,12 @@
-import { Logs, Operator, type Finding, type SecretDrivers, type TaskSpec } from '../api/index.js';
+import {
+  Logs,
+  Operator,
+  type DeclaredStack,
+  type Finding,
+  type SecretDrivers,
+  type Service,
+  type TaskSpec,
+} from '../api/index.js';
 import {
   featureLog,
   relayUnchanged,
@@ -120,7 +128,10 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     checkTemplate,
     automation,
     readBarrier: (signal) => group.readBarrier(signal),
-    around: (request, deploy, signal) => takeovers.around(request, deploy, signal),
+    around: async (request, deploy, signal) => {
+      await data.externalVolumes.survey(servicesDeclaredIn(request.declared), signal);
+      return takeovers.around(request, deploy, signal);
+    },
     checkUrls: (...wait) => proxy.sites.waits.check(...wait),
   });
   const inventory = new InventoryServer({ store, clock, agents });
@@ -308,6 +319,12 @@ export function reportingBugs(service: BoundService, log: FeatureLog): BoundServ
         ended: (end) => typeof end === 'object' && report(end.error),
       });
   });
+}
+
+function servicesDeclaredIn(declared: DeclaredStack | undefined): readonly Pick<Service, 'id' | 'spec'>[] {
+  return (
+    declared?.items.flatMap(({ object }) => (object.case === 'service' ? { id: '', spec: object.value } : [])) ?? []
+  );
 }
 
 export function createDeployments(deps: Omit<DeploymentDeps, 'rehearse' | 'permitsOf'>): DeploymentServer {

@@ -31,6 +31,8 @@ interface SimVolume {
   readonly mounts: string[];
   /** The directory of the host to which it is bound. Both have the same list of files. */
   readonly device?: string;
+  /** It is on a network file system. */
+  readonly isShared?: boolean;
   stamp?: Stamp;
   /** During a takeover: the files that deployments have added. */
   additions?: string[] | undefined;
@@ -149,7 +151,8 @@ export class SimVolumes implements LocalVolumes {
     return listed.map(([name, volume]) => ({
       name,
       labels: volume.labels,
-      hasDriver: volume.device !== undefined,
+      hasDriver: volume.device !== undefined || volume.isShared === true,
+      isShared: volume.isShared === true,
       directory: directoryOf(volume),
       ...stampFields(volume.stamp ?? { id: '', movedTo: '' }),
     }));

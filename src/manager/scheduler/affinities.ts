@@ -12,7 +12,13 @@ import {
 } from '../../api/index.js';
 import { containBug, type Random, type Supervisor } from '../../base/index.js';
 import { claimData, DataPlaces } from '../../features/data/model/data-places.js';
-import { DATA_KIND, localVolumeSources, mountsLocalVolumes, SPREAD_KIND } from '../../features/data/model/index.js';
+import {
+  DATA_KIND,
+  EXTERNAL_KIND,
+  localVolumeSources,
+  mountsLocalVolumes,
+  SPREAD_KIND,
+} from '../../features/data/model/index.js';
 import { GroupPlaces } from '../../features/groups/model/group-places.js';
 import type { Group } from '../../features/groups/model/group.js';
 import { MemberPlaces } from '../../features/groups/model/member-places.js';
@@ -28,10 +34,11 @@ import { requirementsOf, type Mate, type Requirements } from './requirements.js'
 import type { SlotHomes } from './slot-homes.js';
 
 /** The kinds of resources that {@link Affinities} reads. */
-export const RECORD_KINDS = [DATA_KIND, SPREAD_KIND, DEPLOYMENT_KIND];
+export const RECORD_KINDS = [DATA_KIND, SPREAD_KIND, EXTERNAL_KIND, DEPLOYMENT_KIND];
 
 type Change = ObjectEvent & { readonly table: 'service' | 'resource' };
-type Affinity = Pick<Requirements, 'data' | 'group' | 'mates' | 'fellows'> & Partial<Pick<Requirements, 'needs'>>;
+type Affinity = Pick<Requirements, 'data' | 'external' | 'group' | 'mates' | 'fellows'> &
+  Partial<Pick<Requirements, 'needs'>>;
 
 const UNKNOWN: Affinity = { data: { nodeId: undefined, why: 'an internal error: see swarmctl cluster doctor' } };
 
@@ -96,7 +103,9 @@ export class Affinities {
       if (!this.#mayBeTied(task)) return this.#withIsolation(task, fellows && { fellows });
       if (this.#unread.size > 0) return UNKNOWN;
       const data = this.data.of(task);
-      return data === undefined ? this.#withIsolation(task, { fellows, ...this.#ofGroup(task) }) : { data };
+      if (data !== undefined) return { data };
+      const external = this.data.externalOf(task);
+      return this.#withIsolation(task, { fellows, ...(external.length > 0 && { external }), ...this.#ofGroup(task) });
     } catch (error) {
       this.fail(error);
       return UNKNOWN;

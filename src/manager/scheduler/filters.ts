@@ -1,6 +1,7 @@
 import { acceptsTasks, constraintMatches, nodeName, type EngineDescription, type Platform } from '../../api/index.js';
 import { counted } from '../../base/index.js';
 import { lackWords, meetsNeeds } from '../../specs/needs.js';
+import { isStock } from '../../specs/node-programs.js';
 import { NODES_WITH_FULL_DISK } from '../../specs/shortage-words.js';
 import type { NodeInfo } from './node-info.js';
 import {
@@ -44,6 +45,15 @@ const data: Filter = {
   passes: (required, info) => required.data?.nodeId === info.node.id,
   explain: (_nodes, required) => required.data?.why ?? '',
   detail: (required) => required.data?.why ?? '',
+};
+
+const external: Filter = {
+  name: 'data',
+  applies: (required) => required.external !== undefined,
+  passes: (required, info) => lackedVolume(required, info) === undefined,
+  explain: (nodes, required, first) =>
+    `missing external volume ${lackedVolume(required, first)} on ${counted(nodes, 'node')}`,
+  detail: (required, info) => `lacks the external volume ${lackedVolume(required, info)}: create it there`,
 };
 
 const group: Filter = {
@@ -194,6 +204,7 @@ const FILTERS: readonly Filter[] = [
   maxReplicas,
   members,
   clusterVolumes,
+  external,
   previewDisk,
   mates,
   // Last, so that a node which it refuses passes all others.
@@ -258,6 +269,11 @@ function mateRefusal(required: Requirements, info: NodeInfo, volumes: VolumeSet)
     if (filter !== undefined) return `${who} cannot run: ${filter.detail(own, info, volumes)}`;
   }
   return '';
+}
+
+/** A stock node cannot be asked for its volumes, and is trusted to have them. */
+function lackedVolume(required: Requirements, { node }: NodeInfo): string | undefined {
+  return isStock(node) ? undefined : required.external?.find(({ nodeIds }) => !nodeIds.includes(node.id))?.volume;
 }
 
 function missing(required: Requirements, { node }: NodeInfo): readonly MissingPlugin[] {

@@ -6,6 +6,7 @@ import {
   PortConfig_PublishMode,
   resourceKind,
   type Constraint,
+  type ExternalRecord,
   type GenericResource,
   type Mount,
   type Platform,
@@ -57,6 +58,8 @@ export interface Requirements extends SpecRequirements {
   /** As `protocol/port`. */
   readonly hostPorts: readonly string[];
   readonly data?: DataPlace;
+  /** The volumes that must exist on its node. */
+  readonly external?: readonly ExternalRecord[];
   /** The node of its group. */
   readonly group?: DataPlace;
   /** Set if the task chooses the node for its group, which must then suit all of these too. */

@@ -82,4 +82,12 @@ requires(MACHINES)('the volumes of a stack file without labels', () => {
     expect(await volumesOn(m1)).toEqual([]);
     expect(await m1.docker.ok(words('service inspect shop_db'))).not.toContain('NODE.id');
   });
+
+  it('are not created empty if only another node has them with their options', LONG, async () => {
+    await m1.engine.ok(words(`volume create -o type=none -o o=bind -o device=${lab.makeDirectory()} media`));
+    const flags = '--detach --no-resolve-image --replicas 2 --replicas-max-per-node 1 --mount src=media,dst=/media';
+    await m1.docker.ok(words(`service create --name web --network host ${flags} busybox sleep 9999`));
+    await waitsFor('web', 'missing external volume media on 1 node');
+    expect(await volumesOn(w1)).not.toContain('media');
+  });
 });

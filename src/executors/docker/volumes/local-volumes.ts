@@ -18,7 +18,7 @@ import {
   SwarmError,
   within,
 } from '../../../base/index.js';
-import { DATA_MOVE_LABEL, DIRECTORY_LABEL, stampFields } from '../../../features/data/model/index.js';
+import { DATA_MOVE_LABEL, DIRECTORY_LABEL, stampFields, volumeStorage } from '../../../features/data/model/index.js';
 import { PRUNE_LABEL } from '../../../features/disks/model/index.js';
 import { MoveProcess } from '../../../platform/changed-files/moves/move-process.js';
 import type { Role } from '../../../platform/changed-files/moves/protocol.js';
@@ -103,6 +103,7 @@ export class EngineVolumes implements LocalVolumes {
         name: Name,
         labels: { ...Labels },
         hasDriver: Driver !== 'local' || Object.keys(Options ?? {}).length > 0,
+        isShared: volumeStorage(Driver, Options ?? {}) === 'shared',
         directory: folderOf({ Labels, Options }),
         ...stampFields(stamp),
       });

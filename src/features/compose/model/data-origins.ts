@@ -6,7 +6,7 @@ import type { BoundFolder } from './folders.js';
 import { unansweredOf } from './found-projects.js';
 import type { Claims, VolumeHolders } from './local-data.js';
 import { localVolumesOf } from './mounts.js';
-import { pinnedNodeOf, projectNodeIdOf, type DeployTarget } from './placement.js';
+import { isSpread, pinnedNodeOf, projectNodeIdOf, type DeployTarget } from './placement.js';
 import { namedServicesOf, replicasOf, type NamedService, type Project } from './project.js';
 import { patternOf } from './recorded-volumes.js';
 
@@ -34,11 +34,14 @@ export function dataOrigins(project: Project, facts: Facts): readonly Notice[] {
       type === 'bind' && read_only !== true && !source.endsWith('.sock') ? source : [],
     );
     return [
-      ...localVolumesOf(namedService).flatMap(({ key, name, driver, driver_opts }) => {
+      ...localVolumesOf(namedService).flatMap(({ key, name, driver, driver_opts, external }) => {
         if (volumeStorage(driver, driver_opts) === 'memory') return [];
         if (driver_opts?.['device'] !== undefined) return `${key}: ${driver_opts['device']} on ${node}`;
         const path = folderOfVolume(project.name, `${project.name}_${key}`)?.path;
         const pattern = patternOf(name, namedService) ?? name;
+        const having = holders.of(pattern).map((id) => deployTarget.hostnames.get(id) ?? id);
+        if (external === true && having.length > 0 && isSpread(namedService) && replicasOf(namedService.service) > 1)
+          return `${key}: the volume ${pattern} on ${having.join(' and ')}, so tasks run only there`;
         if (isPerSlot(pattern)) return slotOrigins(key, pattern, namedService, facts);
         return `${path === undefined ? key : writtenPath(path)}: ${originOf(pattern, namedService, facts)}`;
       }),

@@ -27,6 +27,7 @@ import { CopyFinder, forClients, FULL_SEARCH, QUICK_SEARCH } from './copy-finder
 import type { DataDeps } from './deps.js';
 import { planDrain } from './drain-plan.js';
 import { ExistingVolumes } from './existing-volumes.js';
+import { ExternalVolumes } from './external-volumes.js';
 import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
@@ -50,6 +51,7 @@ export class DataServer implements Component {
   /** Replaces the files of volumes, for the restores of backups. */
   readonly replacer: Replacer;
   readonly existingVolumes: ExistingVolumes;
+  readonly externalVolumes: ExternalVolumes;
   readonly #deps: DataDeps;
   readonly #locks = new VolumeLocks();
   readonly #listing: DataListing;
@@ -60,7 +62,8 @@ export class DataServer implements Component {
     this.#deps = { ...deps, log: deps.log.child({ module: 'data' }) };
     this.#copies = new CopyFinder(this.#deps);
     this.replacer = new Replacer(this.#deps, this.#locks, this.#copies);
-    this.existingVolumes = new ExistingVolumes(this.#deps, this.#copies);
+    this.externalVolumes = new ExternalVolumes(this.#deps);
+    this.existingVolumes = new ExistingVolumes(this.#deps, this.#copies, this.externalVolumes);
     this.#listing = new DataListing(this.#deps);
   }
 
@@ -69,6 +72,7 @@ export class DataServer implements Component {
       await runTogether(signal, [
         (inner) => new DataKeeper(this.#deps, this.#locks).run(inner),
         (inner) => new Stamper(this.#deps, this.#locks).run(inner),
+        (inner) => this.externalVolumes.run(inner),
         (inner) => this.#listing.run(inner),
         (inner) => this.#copies.run(inner),
       ]);

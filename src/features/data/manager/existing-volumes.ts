@@ -12,6 +12,7 @@ import {
   checkOf,
   dataRecord,
   dataResourceName,
+  externalRecord,
   holdsLatestFiles,
   isAtRest,
   isLasting,
@@ -30,6 +31,7 @@ import {
 import { askNodes } from './ask-nodes.js';
 import { QUICK_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
+import type { ExternalVolumes } from './external-volumes.js';
 
 /** A service before and after a requested change. */
 interface Growth {
@@ -42,6 +44,7 @@ export class ExistingVolumes {
   constructor(
     private readonly deps: Pick<DataDeps, 'store' | 'random' | 'clock' | 'tunnels'>,
     private readonly copies: CopyFinder,
+    private readonly external: ExternalVolumes,
   ) {}
 
   /**
@@ -50,6 +53,7 @@ export class ExistingVolumes {
    */
   async record(growth: Growth, signal: AbortSignal): Promise<void> {
     const { store } = this.deps;
+    await this.external.survey([growth.after], signal);
     const added = store.view((tx) => addedVolumes(tx, growth));
     await this.#forgetRemoved(growth.after, added, signal);
     const volumes = store.view((tx) => added.filter((volume) => isUnknown(tx, volume)));
@@ -115,6 +119,7 @@ function addedVolumes(tx: ReadTransaction, { before, after }: Growth): readonly 
 /** Whether neither a record nor a task tells where the volume is. */
 function isUnknown(tx: ReadTransaction, volume: string): boolean {
   const record = dataRecord(tx, volume) ?? spreadRecord(tx, volume);
+  if (externalRecord(tx, volume)?.isShared === true) return false;
   return record === undefined && byLastUse(tasksOfVolume(tx, volume)).length === 0;
 }
 

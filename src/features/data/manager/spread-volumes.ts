@@ -15,6 +15,7 @@ import {
   copiedVolumes,
   dataRecord,
   dataResourceName,
+  externalRecord,
   homeOfSpread,
   isLasting,
   isMoving,
@@ -57,7 +58,8 @@ export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: D
     spreadRecords.put(tx, random, spreadRecordFor(record));
   }
   for (const volume of copiedVolumes(service)) {
-    if (dataRecord(tx, volume) === undefined) noteCopies(tx, random, volume, nodesBySlot(tx, serviceId, volume));
+    if (dataRecord(tx, volume) !== undefined || externalRecord(tx, volume)?.isShared === true) continue;
+    noteCopies(tx, random, volume, nodesBySlot(tx, serviceId, volume));
   }
 }
 

@@ -6,6 +6,7 @@ import {
   nodeName,
   TaskState,
   type DataRecord,
+  type ExternalRecord,
   type Node,
   type Resource,
   type Service,
@@ -18,7 +19,15 @@ import { memberOf } from '../../../specs/members.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
 import { byLastUse, dataOfTask, putDataRecord, recordVolume, servicesOf, tasksOfVolume } from './data-records.js';
-import { localVolumesOf, mountsLocalVolumes, mountsVolume, staysWithData, volumePatterns } from './local-volumes.js';
+import { externalRecords } from './external-records.js';
+import {
+  localVolumesOf,
+  mountsLocalVolumes,
+  mountsVolume,
+  sourcesWithOptions,
+  staysWithData,
+  volumePatterns,
+} from './local-volumes.js';
 import { homeOfSpread, livesApart, outgrowsRecord, spreadRecordFor, spreadRecords } from './spread-records.js';
 import { allowsNode, asksForRecord, isCacheOf, isLasting, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
 import { mustHandOver } from './volume-handover.js';
@@ -51,6 +60,7 @@ export class DataPlaces {
   ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
   readonly #spread = new Map<string, SpreadRecord>();
+  readonly #external = new Map<string, ExternalRecord>();
   /** The services that have local volumes, by id. */
   readonly #services = new Map<string, Service>();
 
@@ -68,11 +78,14 @@ export class DataPlaces {
     return this.#records.get(volume);
   }
 
-  /** Applies a change of a resource in the store. Resources that are neither data nor spread records are ignored. */
+  /** Applies a change of a resource in the store. Those of other features are ignored. */
   update(resource: Resource, isGone: boolean): void {
     const spread = spreadRecords.recordIn(resource);
     if (spread !== undefined && isGone) this.#spread.delete(spread.volume);
     else if (spread !== undefined) this.#spread.set(spread.volume, spread);
+    const external = externalRecords.recordIn(resource);
+    if (external !== undefined && isGone) this.#external.delete(external.volume);
+    else if (external !== undefined) this.#external.set(external.volume, external);
     if (resource.kind !== DATA_KIND) return;
     const record = dataRecordIn(resource);
     if (isGone) this.#records.delete(record.volume);
@@ -120,6 +133,16 @@ export class DataPlaces {
   nodesWithCopies(task: Task): readonly string[] {
     if (this.#spread.size === 0) return [];
     return localVolumesOf(task).flatMap((volume) => this.#spread.get(volume)?.nodeIds ?? []);
+  }
+
+  /** The records of the task's external volumes. It may only run on a node that has them all. */
+  externalOf(task: Task): readonly ExternalRecord[] {
+    if (this.#external.size === 0) return [];
+    // A mount with driver options lets each node create the volume.
+    const described = sourcesWithOptions(task.spec);
+    return localVolumesOf(task).flatMap((volume) =>
+      described.includes(volume) ? [] : (this.#external.get(volume) ?? []),
+    );
   }
 
   /** Applies a change of a service in the store. Returns whether the service has or had local volumes. */

@@ -15,6 +15,7 @@ import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
 import { runsSwarmd, stockManagers } from '../../../specs/node-programs.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, nodeTrouble } from './data-record.js';
+import { externalRecord } from './external-records.js';
 import { isPlainService } from './kept-volumes.js';
 import {
   isPerSlot,
@@ -64,6 +65,7 @@ export function recordVolume(tx: WriteTransaction, random: Random, volume: strin
   if (spreadRecord(tx, volume) !== undefined) return;
   const users = servicesOf(tx, [volume]);
   const isUnlabelled = !users.some(({ spec }) => staysWithData(spec));
+  if (isUnlabelled && externalRecord(tx, volume)?.isShared === true) return;
   if (isUnlabelled && (users.some((user) => mayHaveCopies(user, volume)) || nodesUsing(tx, volume).size > 1)) return;
   // The finished tasks of a job do not count if their node was removed. They would otherwise record a volume on that
   // node again after `swarmctl data forget`.

@@ -8,6 +8,7 @@ export * from './database-mounts.js';
 export * from './databases.js';
 export * from './deletion.js';
 export * from './directory-mounts.js';
+export * from './external-records.js';
 export * from './foreseen-servers.js';
 export * from './former-copies.js';
 export * from './image-mounts.js';

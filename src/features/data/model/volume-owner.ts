@@ -18,6 +18,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import { dataRecord } from './data-records.js';
 import { databaseIn } from './database-mounts.js';
 import { cleanPath, databaseOf } from './databases.js';
+import { declinesToKeep } from './kept-volumes.js';
 import { slotOfVolume, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
 import { sharesData } from './servers.js';
 import { asksForRecord } from './staying-volumes.js';
@@ -202,6 +203,13 @@ function ownPaths(service: Declared, volume: string): readonly string[] {
  */
 export function isExternal({ volumeOptions }: Mount): boolean {
   return volumeOptions !== undefined && volumeOptions.labels[NAMESPACE_LABEL] === undefined;
+}
+
+/** Whether replicas of a stack need the volume to exist, because their file says `external: true`. */
+export function needsExisting(service: Declared, volume: string): boolean {
+  const { spec } = service;
+  if (stackOf(spec) === undefined || spec?.mode.case !== 'replicated') return false;
+  return !declinesToKeep(spec.annotations?.labels) && mountsOf(service, volume).some(isExternal);
 }
 
 function mountsOf({ id, spec }: Declared, volume: string): readonly Mount[] {
