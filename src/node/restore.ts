@@ -13,6 +13,7 @@ import {
 import { newMemberId, writeInitialState } from '../consensus/member/index.js';
 import { withNewLineage } from '../features/backups/model/index.js';
 import { withoutOpenRuns } from '../features/backups/model/open-runs.js';
+import { withUnconfirmedRecords } from '../features/data/model/restored-records.js';
 import { readBackup, type BackupCrypto, type ReadBackup } from '../features/operator/manager/index.js';
 import { kekOf } from '../manager/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
@@ -95,7 +96,10 @@ export async function restoreFrom(
       member,
       index,
       term,
-      ...restoredStore({ ...backup, store: withNewLineage(withoutOpenRuns(backup.store), deps.random) }),
+      ...restoredStore({
+        ...backup,
+        store: withNewLineage(withUnconfirmedRecords(withoutOpenRuns(backup.store)), deps.random),
+      }),
     };
     await writeInitialState(state, { ...deps, cipher }, signal);
     await options.layOutMore?.(staging, restored);

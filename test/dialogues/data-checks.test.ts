@@ -1,10 +1,24 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { create, DataRecordSchema, taskState, TaskState, type Node, type Task } from '../../src/api/index.js';
+import {
+  create,
+  DataRecordSchema,
+  StoreSnapshotSchema,
+  TaskState,
+  taskState,
+  type Node,
+  type Task,
+} from '../../src/api/index.js';
 import { Code, SwarmError } from '../../src/base/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings, dataRemedy, remedyForNode } from '../../src/features/data/manager/index.js';
-import { dataRecords, putDataRecord } from '../../src/features/data/model/index.js';
+import {
+  DATA_KIND,
+  dataRecordIn,
+  dataRecords,
+  putDataRecord,
+  withUnconfirmedRecords,
+} from '../../src/features/data/model/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -140,6 +154,42 @@ describe('a swarm that is restored from before a move', () => {
     await restoreAfter('lose w1', 'advance 1m', 'data assign pg --node w2 --yes', 'advance 1m', 'return w1');
     expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);
   });
+});
+
+describe('a swarm that is restored while no stamp tells of the newer copy', () => {
+  /** w1 is down all the time, and so is never told. */
+  async function restoreAfter(...commands: readonly string[]): Promise<void> {
+    const { world } = dialogue;
+    await run('nodes w3', 'advance 5s');
+    const resources = world.store.view((tx) => tx.find('resource', by.resourceKind(DATA_KIND)));
+    await run('lose w1', 'advance 1m', ...commands, 'advance 10s', 'service scale db=0', 'advance 10s');
+    await run('lose w2', 'advance 1m');
+    await world.stepDown();
+    const restored = withUnconfirmedRecords(create(StoreSnapshotSchema, { resources: [...resources] })).resources;
+    await world.store.update((tx) =>
+      restored.forEach((one) => putDataRecord(tx, new SeededRandom(1), dataRecordIn(one))),
+    );
+    world.lead();
+    await run('return w1', 'advance 1m', 'service scale db=1 --detach', 'advance 1m');
+    expect([runningOn(), waiting().status?.err]).toEqual([[], expect.stringContaining('w2 may have newer files')]);
+  }
+
+  it('waits for all nodes, and then for the choice between the copies', async () => {
+    await restoreAfter('data assign pg --node w2 --yes');
+    await run('return w2', 'advance 1m');
+    expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);
+    await followAdvice();
+    expect([runningOn(), findings()]).toEqual([['w2'], []]);
+  });
+
+  it.each(['return w2', 'node rm w2', 'data assign pg --node w1 --yes'])(
+    'starts after %s if there is none',
+    async (way) => {
+      await restoreAfter();
+      await run(way, 'advance 1m');
+      expect([runningOn(), findings()]).toEqual([['w1'], []]);
+    },
+  );
 });
 
 it('offers the older copy of a volume that was removed after a move', async () => {

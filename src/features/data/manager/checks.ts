@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   create,
   isOnNode,
+  shownNodeName,
   taskIdIn,
   VolumeChecks,
   VolumeCheckSchema,
@@ -12,16 +13,18 @@ import {
   type Task,
   type VolumeSight,
 } from '../../../api/index.js';
-import { refusal } from '../../../base/index.js';
+import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
   dataOfTask,
   dataRecord,
+  homeName,
   isMoving,
   mustHandOver,
   putDataRecord,
+  silentNodes,
   wasRemoved,
   withBoundDirectory,
 } from '../model/index.js';
@@ -150,7 +153,20 @@ async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, de
   if (sight.runningTasks.some((name) => taskIdIn(name) === task.id)) return undefined;
   const current = await recordInspection(record, sight, deps);
   if (current === undefined) return `its volume ${record.volume} is being moved`;
-  return deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)) ?? holderText(tx, task, sight));
+  return deps.store.view(
+    (tx) =>
+      troubleText(tx, current, deps.lastBackups(tx)) ?? unconfirmedText(tx, current) ?? holderText(tx, task, sight),
+  );
+}
+
+function unconfirmedText(tx: ReadTransaction, record: DataRecord): string | undefined {
+  const { volume, isUnconfirmed, nodeId } = record;
+  if (!isUnconfirmed) return undefined;
+  const silent = listOf(silentNodes(tx).map(shownNodeName));
+  const doubt = `the swarm was restored, and ${silent || 'a node'} may have newer files of volume ${volume}`;
+  if (silent === '') return `${doubt}: asking the nodes`;
+  const accept = commandLine(argv`swarmctl data assign ${volume} --node ${homeName(record, tx.get('node', nodeId))}`);
+  return `${doubt}: bring back or remove each node that is down, or continue with these files by ${accept}`;
 }
 
 /**

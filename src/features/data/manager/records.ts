@@ -7,6 +7,9 @@ import { hasLocalVolumes, repin } from './users.js';
 /** Number of earlier nodes that a record remembers. */
 const EARLIER_MAX = 8;
 
+/** No doubt remains about a node that a user has chosen. */
+const CHOSEN = { isTentative: false, isUnconfirmed: false, rivalHostname: '' };
+
 /**
  * Writes the records in one transaction, and then updates the services' constraints for the nodes of their volumes.
  * Those updates join the same transaction as far as its size limit allows.
@@ -66,7 +69,7 @@ export function recordAfterSwitch(record: DataRecord, moveId: string, aside: str
 export function recordAfterAssigning(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
   const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
   const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
-  const unchecked = { check: undefined, isNew: false, isTentative: false, untoldNodeIds: earlierNodeIds };
+  const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds, ...CHOSEN };
   return recordAfterSettling({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
 }
 

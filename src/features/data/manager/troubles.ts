@@ -179,7 +179,7 @@ function fullNodeRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
 
 function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBackupLookup): Trouble | undefined {
   const { trouble = VolumeTrouble.NONE, movedTo = '' } = checkOf(record) ?? {};
-  if (trouble === VolumeTrouble.NONE) return undefined;
+  if (trouble === VolumeTrouble.NONE) return rivalTrouble(tx, record);
   const { volume } = record;
   const home = homeName(record, tx.get('node', record.nodeId));
   const accept = argv`swarmctl data assign ${volume} --node ${home}`;
@@ -206,6 +206,24 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
       remedy(backupAdvice(volume, backupOf(volume)), olderCopiesRemedy(tx, [volume]), own, accept)),
+  };
+}
+
+/** For a record from a backup of the swarm. Only the user knows which of the two copies is the newer one. */
+function rivalTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
+  const { volume, rivalHostname } = record;
+  if (rivalHostname === '') return undefined;
+  const home = homeName(record, tx.get('node', record.nodeId));
+  return {
+    code: 'data-outdated',
+    what: `volume ${volume} on ${home} may be outdated, because tasks have also used a copy on ${rivalHostname}`,
+    why: 'the backup from which the swarm was restored does not know that copy; no task starts until you choose',
+    ...remedy(
+      `to continue with the files on ${rivalHostname}:`,
+      assignCommand(tx, volume, rivalHostname),
+      `to continue with those on ${home}:`,
+      assignCommand(tx, volume, home),
+    ),
   };
 }
 

@@ -20,6 +20,7 @@ export * from './move-command.js';
 export * from './old-copies.js';
 export * from './programs.js';
 export * from './restore-volumes.js';
+export * from './restored-records.js';
 export * from './server-texts.js';
 export * from './seen-volumes.js';
 export * from './servers.js';
