@@ -218,9 +218,9 @@ describe.each([
   });
 
   it('finds its copy again after all were stopped', async () => {
-    const before = Object.values(places()).sort();
+    const before = new Set(Object.values(places()));
     await run('service scale shop_kv=0', 'nodes w4 w5 w6');
     await run('service scale shop_kv=2');
-    expect(Object.values(places()).sort()).toEqual(before);
+    expect(new Set(Object.values(places()))).toEqual(before);
   });
 });

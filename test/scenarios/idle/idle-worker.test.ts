@@ -21,10 +21,13 @@ import { countTimers, Tally } from './tally.js';
 const SETTLING_MS = 3 * MINUTE_MS;
 const COUNTED_MS = 10 * MINUTE_MS;
 
-/** Each limit is just above today's count. Half of the wake-ups are heartbeats. */
+/**
+ * Each limit is just above today's count. Half of the wake-ups are heartbeats. Each new volume gets one request, in a
+ * search for files that need a backup, which backs off to once a day.
+ */
 const SWARMD_LIMITS = [
-  { tasks: 5, wakeUps: 265, timers: 895, requests: 40, reads: 530 },
-  { tasks: 50, wakeUps: 265, timers: 3_595, requests: 40, reads: 2_105 },
+  { tasks: 5, wakeUps: 265, timers: 895, requests: 45, reads: 530 },
+  { tasks: 50, wakeUps: 265, timers: 3_595, requests: 90, reads: 2_105 },
 ];
 
 /** For the two nodes of a swarm together. Some periods vary by chance. */
