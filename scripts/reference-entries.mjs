@@ -235,6 +235,8 @@ export const LABELS = {
   ],
   'backup.load': ['volume', USER, 'a shell command that reads any dump of the volume from its input'],
   'backup.pipe': ['container', MANAGERS, "`dump` or `load`: the node connects this task's restic with a database"],
+  'backup.default': ['service', 'the leader', 'marks a default backup job'],
+  'backup.off': ['service', '`swarmctl`, or you', 'the volumes that get no default backup'],
   'backup.of': ['service', '`swarmctl`, or you', 'the volume that this cron job mounts and backs up'],
   'container-name': [
     'service',

@@ -1,6 +1,6 @@
 import { stackOf, type Annotations, type Service } from '../api/index.js';
 import { by, type ReadTransaction } from '../store/index.js';
-import { CRON_LABEL, CRON_OF_LABEL, ONE_OFF_OF_LABEL } from './labels.js';
+import { CRON_LABEL, CRON_OF_LABEL, DEFAULT_BACKUP_LABEL, ONE_OFF_OF_LABEL } from './labels.js';
 
 /** With its suffix, the name must fit into the 63 characters of a service's name. */
 const STEM_LENGTH_MAX = 50;
@@ -20,9 +20,17 @@ export function oneOffOf(annotations: Annotations | undefined): string | undefin
   return annotations?.name.startsWith(oneOffPrefix(service)) === true ? service : undefined;
 }
 
-/** Whether a user has declared the service. Runs of cron jobs and one-off commands are derived from another one. */
+/** Whether a user has declared the service. Runs of cron jobs, one-off commands and default backups are derived. */
 export function isDeclared({ spec }: Pick<Service, 'spec'>): boolean {
-  return (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined;
+  return (
+    (spec?.annotations?.labels[CRON_OF_LABEL] ?? oneOffOf(spec?.annotations)) === undefined &&
+    !isDefaultBackup({ spec })
+  );
+}
+
+/** Whether the service is a backup job that the leader has made by itself, or a run of one. */
+export function isDefaultBackup({ spec }: Pick<Service, 'spec'>): boolean {
+  return spec?.annotations?.labels[DEFAULT_BACKUP_LABEL] !== undefined;
 }
 
 /** The name of the cron job that this service is a run of, if any. */

@@ -5,6 +5,8 @@ import { readJson } from '../base/index.js';
 export const CRON_LABEL = 'com.swarmkit.cron';
 export const CRON_OF_LABEL = 'com.swarmkit.cron.of';
 export const ONE_OFF_OF_LABEL = 'com.swarmkit.one-off.of';
+/** Marks a backup job that the leader keeps for a volume without one, and the runs of that job. */
+export const DEFAULT_BACKUP_LABEL = 'com.swarmkit.backup.default';
 export const RESTART_LABEL = 'com.swarmkit.restart';
 export const WAITS_LABEL = 'com.swarmkit.waits';
 export const DRAIN_LABEL = 'com.swarmkit.drain';

@@ -1,4 +1,5 @@
 import { Restores, SwarmBackups } from '../../api/index.js';
+import { DEFAULT_BACKUP_LABEL } from '../../specs/labels.js';
 import type { Feature } from '../feature.js';
 import {
   BACKUP_CHANGING_LABEL,
@@ -7,6 +8,7 @@ import {
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
   BACKUP_OF_LABEL,
+  BACKUP_OFF_LABEL,
   BACKUP_PAUSE_LABEL,
   BACKUP_PIPE_LABEL,
   BACKUP_TEST_LABEL,
@@ -24,6 +26,8 @@ export const backups: Feature = {
     [BACKUP_LOAD_LABEL]: { deploy: 'free' },
     [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container' },
     [BACKUP_OF_LABEL]: { deploy: 'free', place: 'service' },
+    [BACKUP_OFF_LABEL]: { deploy: 'free', place: 'service' },
+    [DEFAULT_BACKUP_LABEL]: { deploy: 'admin' },
   },
   services: () => [
     {

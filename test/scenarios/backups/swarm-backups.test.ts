@@ -2,121 +2,24 @@ import { assert, describe, expect, it } from 'vitest';
 
 import {
   containerOfSpec,
-  Control,
   create,
-  Logs,
   Mount_Type,
   nameOf,
   NAMESPACE_LABEL,
   ServiceSpecSchema,
-  timestampFromMs,
   Tunnels,
-  UserSchema,
-  type Task,
 } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
-import { allOf } from '../../../src/classic/cluster/cluster-world.test-helper.js';
-import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { trustFindings } from '../../../src/features/backups/manager/index.js';
-import {
-  BACKUP_FAILURES,
-  jobEnvironment,
-  jobLabels,
-  RESTIC_IMAGE,
-  usesSwarmKeys,
-} from '../../../src/features/backups/model/index.js';
+import { jobEnvironment, jobLabels, RESTIC_IMAGE, usesSwarmKeys } from '../../../src/features/backups/model/index.js';
 import { withoutOpenRuns } from '../../../src/features/backups/model/open-runs.js';
 import { ENTRYPOINT } from '../../../src/features/backups/model/script.js';
 import { dataRecord, putDataRecord } from '../../../src/features/data/model/index.js';
-import { openingSecrets, readBackup } from '../../../src/features/operator/manager/index.js';
-import { putUser } from '../../../src/features/users/manager/records.js';
-import { Node } from '../../../src/node/index.js';
-import { createClient, LocalChannel, openTask } from '../../../src/rpc/index.js';
+import { createClient, openTask } from '../../../src/rpc/index.js';
 import { SeededRandom } from '../../../src/sim/index.js';
-import { SIM_BACKUP_CRYPTO } from '../../../src/sim/backup-crypto.js';
-import { SimCluster } from '../../../src/sim/cluster.js';
-import type { SimScripts } from '../../../src/sim/executor.js';
-import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
-import { by } from '../../../src/store/index.js';
-import { operated } from '../harness/operated-swarm.js';
+import { CALL, deployUser, KEYS, SET, swarm } from './repository-swarm.js';
 
-const KEYS = 'RESTIC_REPOSITORY=s3:https://s3.example.com/prod\nRESTIC_PASSWORD=sesame\n';
-const SET = 'cluster backup --to /restic.env --recovery-file /home/prod.recovery';
-const CALL = { signal: NEVER };
 const [MINUTE_MS, HOUR_MS] = [60_000, 3_600_000];
-
-/** A repository in memory, behind the programs that the leader runs. */
-class Storage {
-  password = 'sesame';
-  isDamaged = false;
-  readonly states: Buffer[] = [];
-  readonly shares: string[] = [];
-  readonly expiries: string[] = [];
-  readonly tasks: Task[] = [];
-
-  readonly script: SimScripts = (task, dependencies) => {
-    const { args = [], secrets = [] } = containerOfSpec(task.spec) ?? {};
-    this.tasks.push(task);
-    if (args[0] === 'backup') return { runMs: 60_000, logs: ['own line'] };
-    if (args[0] === 'prune') return { runMs: 5_000, onStart: () => this.expiries.push('prune') };
-    if (args[0] === 'check') {
-      const onStart = () => this.shares.push(args[1] ?? '');
-      return {
-        runMs: 5_000,
-        logs: ['all stacks'],
-        onStart,
-        exitCode: this.isDamaged ? BACKUP_FAILURES.damaged.exitCode : 0,
-      };
-    }
-    return {
-      exec: ([, , , , action, ...rest], input) => {
-        const keys = Buffer.from(dependencies.secret(secrets[0]?.secretId ?? '')?.spec?.data ?? []).toString();
-        if (!keys.includes(`=${this.password}\n`)) return { exitCode: BACKUP_FAILURES.password.exitCode };
-        if (action === 'store') this.states.push(unframed(input));
-        if (action === 'expire') this.expiries.push(rest.join(' '));
-        return { output: '[]' };
-      },
-    };
-  };
-}
-
-function unframed(input: Buffer): Buffer {
-  const start = input.indexOf('\n') + 1;
-  const end = start + Number(input.subarray(0, start));
-  return end === start ? Buffer.of() : Buffer.concat([input.subarray(start, end), unframed(input.subarray(end))]);
-}
-
-async function swarm(managers = 1) {
-  const storage = new Storage();
-  const cluster = new SimCluster({ seed: 1, script: storage.script });
-  for (let at = 0; at < managers; at++) {
-    await cluster.wait(
-      (at === 0 ? cluster.addManager() : cluster.addPeerManager()).life?.node.ready ?? Promise.resolve(),
-    );
-  }
-  await cluster.step(2_000);
-  const shell = new TestWorld();
-  await shell.disk.makeDirectory('/home', 0o700);
-  const start = (command: string | readonly string[]) => {
-    shell.channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
-    return shell.run(command);
-  };
-  const run = (command: string | readonly string[]) => cluster.wait(start(command));
-  const setKeys = (text: string | Buffer) => shell.terminal.files.set('/restic.env', Buffer.from(text));
-  setKeys(KEYS);
-  const newest = async () => {
-    await shell.disk.writeFileAtomic('/state', storage.states.at(-1) ?? Buffer.of(), 0o600);
-    return readBackup(
-      '/state',
-      openingSecrets(await shell.disk.readFile('/home/prod.recovery'), ''),
-      { disk: shell.disk, crypto: SIM_BACKUP_CRYPTO },
-      NEVER,
-    );
-  };
-  const all = <T extends 'service' | 'secret'>(table: T) => cluster.store.view((tx) => tx.find(table, by.all()));
-  const codes = async () => (await operated(cluster).findings()).map(({ code }) => code);
-  return { cluster, storage, shell, start, run, setKeys, newest, all, codes };
-}
 
 describe('the swarm backs itself up', () => {
   it('at once, after a change, under a new leader, and not while nothing changes', async () => {
@@ -219,28 +122,7 @@ function job(name: string, series: { host?: string; path?: string }, container: 
 it("lets the role deploy use the swarm's repository, and neither get its keys nor another series", async () => {
   const { cluster, storage, start, run, all, newest } = await swarm();
   await run(SET);
-  const user = create(UserSchema, {
-    name: 'ci',
-    role: 'deploy',
-    grant: { stacks: ['shop'] },
-    expires: timestampFromMs(4e12),
-  });
-  await cluster.wait(cluster.store.update((tx) => putUser(tx, new SeededRandom(2), user)));
-  const { node } = cluster.manager.life ?? {};
-  assert(node instanceof Node);
-  const users = node.users();
-  assert(users);
-  const offer = users.controlFor({ pass: users.passes.admit('ci', undefined), address: '192.0.2.9' });
-  const connect = () => new LocalChannel(offer.services, () => offer.peer);
-  const channel = connect();
-  const control = createClient(Control, channel);
-  const asUser = (command: string) =>
-    cluster.wait(Object.assign(new TestWorld(), { channel: connect(), clock: cluster.clock }).run(command));
-  const logsOf = async (serviceId = '') => {
-    const request = { selector: { serviceIds: [serviceId] }, options: {} };
-    const replies = await cluster.wait(allOf(createClient(Logs, channel).subscribeLogs(request, CALL)));
-    return replies.flatMap(({ messages }) => messages.map(({ data }) => Buffer.from(data).toString().trim()));
-  };
+  const { channel, control, asUser, logsOf } = await deployUser(cluster);
   const other = { type: Mount_Type.VOLUME, source: 'shop_bin', target: '/usr/bin' };
   const mounts = [{ type: Mount_Type.VOLUME, source: 'shop_files', target: '/data/files' }, other];
   for (const spec of [

@@ -1,45 +1,33 @@
 // `data backup --schedule`: a backup job for a volume outside a Compose project.
 import {
-  create,
-  Mount_Type,
-  MountSchema,
   NAMESPACE_LABEL,
   onLatest,
-  RestartPolicy_RestartCondition,
-  RestartPolicySchema,
-  ServiceSpecSchema,
-  TaskSpecSchema,
+  withLabels,
   type Mount,
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/index.js';
 import { ArgumentError, readService, type Connection } from '../../connection.js';
-import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { DATA_LABEL, isVolumeName, localVolumeSources, mountsVolume } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
+import { testScheduleProblem } from '../manager/volume-labels.js';
 import {
-  jobLabels,
   jobOfVolume,
   KEEP_DEFAULT,
   KEEP_RULE,
   keepFlags,
   PAUSE_RULE,
   pauseMsIn,
-  RESTIC_IMAGE,
-  RETRY,
   seriesInStack,
   seriesOf,
   serviceNameFor,
-  TESTS_OFF,
   type Series,
 } from '../model/index.js';
-import { resticTask } from '../model/restic-task.js';
+import { NO_STACK, standaloneJob } from '../model/standalone-job.js';
 import { backupJobs, mountOf, taskFrom, usesOf, type RepositorySettings } from './repository.js';
 import { hasSwarmRepository } from './swarm-backups.js';
-
-/** The stack name that the snapshots of a volume get if it belongs to no stack. */
-const NO_STACK = 'swarm';
 
 /** The flags of `data backup --schedule`. */
 export interface BackupSchedule {
@@ -57,16 +45,16 @@ export interface BackupSchedule {
 }
 
 interface VolumeSource {
-  /** A mount of the volume, with the same driver and options as in the volume's services. */
-  readonly mount: Mount;
+  /** How one of its services mounts the volume. */
+  readonly mount: Mount | undefined;
   readonly series: Series;
 }
 
-/** Creates or replaces the volume's backup job. The job belongs to no stack, so that no deployment prunes it. */
+/** Creates or replaces the volume's backup job. The leader then removes its default job. */
 export async function scheduleBackups(connection: Connection, request: BackupSchedule): Promise<Service> {
   const { control, call } = connection;
   const { volume } = request;
-  const old = jobOfVolume(await backupJobs(connection), volume);
+  const old = jobOfVolume((await backupJobs(connection)).filter(isDeclared), volume);
   const stack = old?.spec?.annotations?.labels[NAMESPACE_LABEL];
   if (stack !== undefined) {
     throw refusal(`stack ${stack} backs up ${volume} already: change its file, and deploy`);
@@ -84,12 +72,6 @@ export async function scheduleBackups(connection: Connection, request: BackupSch
   return service;
 }
 
-/** Why a text is no valid schedule for restore tests. Undefined if it is valid, or not given. */
-export function testScheduleProblem(text: string | undefined): string | undefined {
-  const problem = text === undefined || text === TESTS_OFF ? undefined : scheduleProblem(text);
-  return problem && `${problem}: write "${TESTS_OFF}", or a schedule such as "0 5 1 * *"`;
-}
-
 async function specOf(connection: Connection, name: string, request: BackupSchedule): Promise<ServiceSpec> {
   const { volume, schedule, allowsChanges } = request;
   const problem = scheduleProblem(schedule);
@@ -103,24 +85,11 @@ async function specOf(connection: Connection, name: string, request: BackupSched
   if (request.repository === undefined && !(await hasSwarmRepository(connection))) {
     throw new ArgumentError('--secret: name the secret with RESTIC_REPOSITORY and RESTIC_PASSWORD');
   }
-  const base = request.repository
-    ? taskFrom(request.repository)
-    : create(TaskSpecSchema, { runtime: { case: 'container', value: { image: RESTIC_IMAGE } } });
   const { mount, series } = await findVolume(connection, volume);
   // `turn` staggers the first runs of jobs that are created together. This job is created alone, so it need not wait.
   const settings = { ...series, volume, schedule, keep, allowsChanges, pauseMs, turn: 0, test: request.test };
-  const task = resticTask({ task: base }, { kind: 'backup', settings, mount });
-  const restart = create(RestartPolicySchema, {
-    condition: RestartPolicy_RestartCondition.ON_FAILURE,
-    maxAttempts: BigInt(RETRY.attempts),
-    delay: { seconds: BigInt(RETRY.delaySeconds) },
-  });
-  const stays = localVolumeSources(task).length > 0 && { [DATA_LABEL]: 'stay' };
-  return create(ServiceSpecSchema, {
-    annotations: { name, labels: { ...jobLabels(settings), ...stays } },
-    mode: { case: 'replicated', value: { replicas: 0n } },
-    task: { ...task, restart },
-  });
+  const spec = standaloneJob({ name, settings, mount, repository: request.repository && taskFrom(request.repository) });
+  return localVolumeSources(spec.task).length > 0 ? withLabels(spec, { [DATA_LABEL]: 'stay' }) : spec;
 }
 
 /**
@@ -148,15 +117,6 @@ async function findVolume(connection: Connection, volume: string): Promise<Volum
   const [series = seriesOf(NO_STACK, volume)] = users.flatMap(
     ({ spec }) => seriesInStack(spec?.annotations?.labels[NAMESPACE_LABEL] ?? '', volume) ?? [],
   );
-  const [given] = users.flatMap((service) => mountOf(service, volume)?.volumeOptions ?? []);
-  // The leader takes a mount with this label for its own, and would remove it from the job.
-  const { [DATA_KEEP_LABEL]: _kept, ...labels } = given?.labels ?? {};
-  return {
-    // The subpath is cleared, so that the job sees the whole volume.
-    mount: create(MountSchema, {
-      type: Mount_Type.VOLUME,
-      ...(given && { volumeOptions: { ...given, labels, subpath: '' } }),
-    }),
-    series,
-  };
+  const mount = users.map((service) => mountOf(service, volume)).find((one) => one?.volumeOptions !== undefined);
+  return { mount, series };
 }

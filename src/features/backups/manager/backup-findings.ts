@@ -176,7 +176,7 @@ function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick
 
 /**
  * The service's volumes whose mounts still have the backup label. `docker stack deploy` passes the label on to the
- * mount, and creates no backup job.
+ * mount, and only the leader's default job can serve it.
  */
 function requestsOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
   return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
@@ -193,7 +193,7 @@ function missingFinding({ meta }: Service, volume: string, schedule: string): Ba
   return {
     code: 'backup-missing',
     what: `volume ${volume} asks for backups, and gets none`,
-    why: `only swarmctl stack deploy makes a job of the label ${BACKUP_LABEL}`,
+    why: `its label ${BACKUP_LABEL} needs a repository of the swarm, and a volume that is on one node`,
     ...remedy(scheduleCommand(volume, schedule)),
     sinceMs: msFromTimestamp(meta?.updatedAt),
   };

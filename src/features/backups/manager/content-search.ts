@@ -16,7 +16,7 @@ const ANSWER_MS = 60_000;
 
 /**
  * Asks nodes whether volumes without a backup job hold SQLite databases or uploads, and stores the answer in the
- * volume's record. The findings about data without a backup use it.
+ * volume's record. Such a volume gets a default backup.
  */
 export class ContentSearch implements Component {
   /** By volume: the number of the next search, and when it is due. */

@@ -31,6 +31,7 @@ import {
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { imageSetting } from '../../../specs/default-image.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import {
   by,
   removeResource,
@@ -58,6 +59,7 @@ import {
   taskWithKeys,
 } from '../model/index.js';
 import { attemptsOf, putAttempts, removeAttempts, STATE_SUBJECT, withAttempt } from './attempts.js';
+import { DefaultJobs } from './default-jobs.js';
 import { LockRemover } from './lock-remover.js';
 import { RepositoryChecks } from './repository-checks.js';
 import { SESSION_MS, withSession, type SessionDeps } from './repository-session.js';
@@ -81,7 +83,7 @@ export interface SwarmBackupDeps extends SessionDeps, StoreStateDeps {
 
 /**
  * Implements the RPC service `SwarmBackups`, which sets the swarm's repository. It also backs up the swarm's state on
- * schedule and after each change, and runs the repository checks and the lock remover.
+ * schedule and after each change, and runs the repository checks, the lock remover and the default jobs.
  */
 export class SwarmBackupServer implements Component {
   readonly #deps: SwarmBackupDeps;
@@ -121,8 +123,8 @@ export class SwarmBackupServer implements Component {
       };
       return runReconciler(() => reconciler, this.#deps, inner);
     };
-    const locks = new LockRemover(this.#deps);
-    return runTogether(signal, [backUpWhenDue, (inner) => this.#checks.run(inner), (inner) => locks.run(inner)]);
+    const parts = [this.#checks, new LockRemover(this.#deps), new DefaultJobs(this.#deps)];
+    return runTogether(signal, [backUpWhenDue, ...parts.map((part) => (inner: AbortSignal) => part.run(inner))]);
   }
 
   async #reconcile(startMs: number, signal: AbortSignal): Promise<number | undefined> {
@@ -233,6 +235,7 @@ function wantedSettings(
 function removeRepository(tx: WriteTransaction): Record<string, never> {
   const jobs = tx
     .find('service', by.all())
+    .filter(isDeclared)
     .filter((job) => backedUpBy(job) !== undefined && settingsOf(job) !== undefined && !hasOwnRepository(job.spec));
   if (swarmRepositorySettings(tx) !== undefined && jobs.length > 0) {
     const names = jobs.map(nameOf).sort().join(', ');

@@ -10,21 +10,12 @@ import {
   type Finding,
 } from '../../../api/index.js';
 import { argv, remedy } from '../../../base/index.js';
-import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
-import { fellowVolumes } from '../../data/model/fellow-volumes.js';
-import { dataRecords, servicesOf, volumeUsers } from '../../data/model/index.js';
-import {
-  allTests,
-  backedUpBy,
-  BACKUP_LABEL,
-  BACKUP_TEST_LABEL,
-  lastFailure,
-  swarmRepositorySettings,
-  testsOf,
-} from '../model/index.js';
+import { allTests, BACKUP_TEST_LABEL, lastFailure, swarmRepositorySettings, testsOf } from '../model/index.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
+import { isOnStockNode } from './default-jobs.js';
+import { wantedBackups } from './default-rules.js';
 import { checkedRepositories, prunedRepositories } from './repository-checks.js';
 import { scheduledMs } from './state-plan.js';
 import { candidateFor, otherWork, secondTestMs, testableJobs } from './test-rules.js';
@@ -167,50 +158,30 @@ function lastRestore({ restoredAt }: BackupTests): string {
     : `a backup of it was last restored at ${minuteText(msFromTimestamp(restoredAt))}`;
 }
 
-/** A preview cannot have backups. */
-function isOfPreview(tx: ReadTransaction, volume: string): boolean {
-  return servicesOf(tx, [volume]).some(({ spec }) => isPreviewTask(spec?.task));
-}
-
 /**
- * Reports databases and uploads without a backup job. These are notes, not warnings: the user may back them up in
- * another way, and a warning would change the exit code of `swarmctl cluster doctor`, on which scripts rely.
+ * Reports the databases and uploads that cannot get their default backup. These are notes, not warnings: the user may
+ * back them up in another way, and a warning would change the exit code of `swarmctl cluster doctor`.
  */
 function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
-  const valuable = dataRecords(tx).filter(
-    ({ database, content, isLeft }) => (database !== '' || content !== VolumeContent.OTHER) && !isLeft,
-  );
-  if (valuable.length === 0) return [];
-  const covered = new Set(tx.find('service', by.all()).map(backedUpBy));
-  const users = volumeUsers(tx);
-  const repository =
-    swarmRepositorySettings(tx) === undefined &&
-    remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);
-  return valuable
-    .filter(({ volume }) => !covered.has(volume) && users.declaring(volume).length > 0)
-    .filter(({ volume }) => !isOfPreview(tx, volume))
-    .filter((record) => !isSafeInGroup(tx, record, covered))
-    .map((record) => ({
+  const hasRepository = swarmRepositorySettings(tx) !== undefined;
+  const fix = hasRepository
+    ? remedy('move the volume to a node that runs swarmd, because a node with stock Docker cannot pause or dump')
+    : remedy('give the swarm a repository:', argv`swarmctl cluster backup --to restic.env --recovery-file FILE`);
+  return wantedBackups(tx)
+    .filter(({ record, schedule }) => schedule === undefined && (!hasRepository || isOnStockNode(tx, record)))
+    .filter(({ record }) => record.database !== '' || record.content !== VolumeContent.OTHER)
+    .map(({ record }) => ({
       id: `no-backup:${record.volume}`,
       severity: 'note',
       subject: record.volume,
       ...unprotected(record),
       why: 'no job backs up that volume, so its data would be lost with its node',
-      ...remedy(repository, `give the volume the label ${BACKUP_LABEL}: "0 3 * * *" in the Compose file, and deploy`),
+      ...fix,
       sinceMs: nowMs,
       // Only a finding with an event can be dismissed, and a new event brings it back. This one never changes, so the
       // dismissal lasts.
       event: 'ever',
     }));
-}
-
-/**
- * Whether the volume needs no backup because of its replicated group. One member's backup is enough for such a group. A
- * replicated group of etcd needs none, because its clients, such as Patroni, write their keys again.
- */
-function isSafeInGroup(tx: ReadTransaction, record: DataRecord, covered: ReadonlySet<string | undefined>): boolean {
-  const fellows = fellowVolumes(tx, record.volume);
-  return fellows.some((fellow) => covered.has(fellow) || record.database === 'etcd');
 }
 
 function unprotected({ volume, database, content }: DataRecord): Pick<Finding, 'code' | 'what'> {

@@ -37,16 +37,18 @@ export function volumeMountsOf(spec: TaskSpec | undefined): readonly Mount[] {
 
 /**
  * The backup job of a volume. If there are several, the most recently changed job counts, because a renamed stack may
- * have left an old job behind. A job that a user with the role `deploy` has written for a volume outside the job's
- * stack comes last.
+ * have left an old job behind. A guest's job comes last.
  */
 export function jobOfVolume(jobs: readonly Service[], volume: string): Service | undefined {
   const version = ({ meta }: Service): bigint => meta?.version?.index ?? 0n;
-  const isGuest = ({ spec }: Service): boolean =>
-    authorOf(spec) !== undefined && !volume.startsWith(`${stackOf(spec)}_`);
   return jobs
     .filter((job) => backedUpBy(job) === volume)
-    .sort((a, b) => Number(isGuest(a)) - Number(isGuest(b)) || Number(version(b) - version(a)))[0];
+    .sort((a, b) => Number(isGuestJob(a)) - Number(isGuestJob(b)) || Number(version(b) - version(a)))[0];
+}
+
+/** Whether a user with the role `deploy` has written the job, for a volume outside the job's stack. */
+export function isGuestJob(job: Service): boolean {
+  return authorOf(job.spec) !== undefined && backedUpBy(job)?.startsWith(`${stackOf(job.spec)}_`) !== true;
 }
 
 /**

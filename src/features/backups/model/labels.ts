@@ -16,3 +16,19 @@ export const BACKUP_DUMP_LABEL = 'com.swarmkit.backup.dump';
 export const BACKUP_LOAD_LABEL = 'com.swarmkit.backup.load';
 /** On a container with restic: its node must serve its pipe (see pipe.ts). Only the leader and admins may set it. */
 export const BACKUP_PIPE_LABEL = 'com.swarmkit.backup.pipe';
+/**
+ * On a service: the volumes that get no default backup, separated by commas. A deployment writes it for a volume with an
+ * empty schedule, because a label on the mount would replace the service's tasks.
+ */
+export const BACKUP_OFF_LABEL = 'com.swarmkit.backup.off';
+
+/** The labels that a volume takes. */
+export const VOLUME_LABELS: readonly string[] = [
+  BACKUP_LABEL,
+  BACKUP_KEEP_LABEL,
+  BACKUP_PAUSE_LABEL,
+  BACKUP_CHANGING_LABEL,
+  BACKUP_DUMP_LABEL,
+  BACKUP_LOAD_LABEL,
+  BACKUP_TEST_LABEL,
+];

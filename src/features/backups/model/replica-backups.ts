@@ -1,4 +1,5 @@
 import type { Service, Task } from '../../../api/index.js';
+import { isDeclared } from '../../../specs/job-kinds.js';
 import { isPerSlot, slotOfVolume, volumePatterns, volumesOfPattern } from '../../data/model/index.js';
 import { backedUpBy } from './backup-job.js';
 
@@ -22,7 +23,7 @@ export function uncoveredReplicas(
     .filter(isPerSlot)
     .flatMap((pattern) => {
       const jobs = all.filter((job) => slotOfVolume(pattern, backedUpBy(job) ?? '') !== undefined);
-      const [otherJob] = jobs;
+      const otherJob = jobs.find(isDeclared);
       if (otherJob === undefined) return [];
       const covered = new Set(jobs.map(backedUpBy));
       const volumes = volumesOfPattern(pattern, service, tasksOf());

@@ -63,7 +63,8 @@ export function leftOutWith(services: readonly Service[], volume: string): reado
   return [...new Set(writtenWith(services, volume))].filter((other) => !covered.has(other)).sort();
 }
 
-function writtenWith(services: readonly Service[], volume: string): readonly string[] {
+/** The other volumes that this volume's services write to. */
+export function writtenWith(services: readonly Service[], volume: string): readonly string[] {
   return services
     .filter((service) => keepsRunning(service) && mountsOfVolume(service, volume).length > 0)
     .flatMap((service) => otherVolumes({ service, volume }));

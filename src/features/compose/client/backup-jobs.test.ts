@@ -87,6 +87,9 @@ it.each<[Given, string]>([
   [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': 'daily=0' } }, 'write counts for'],
   [{ labels: { ...DAILY, 'com.swarmkit.backup.keep': '' } }, 'write counts for'],
   [{ labels: { ...DAILY, 'com.swarmkit.backup.changing': 'yes' } }, 'write fail or allow'],
+  [{ labels: { 'com.swarmkit.backups': '@daily' } }, 'no such label'],
+  [{ labels: { 'swarmkit.backup': '' } }, 'no such label'],
+  [{ labels: { ...DAILY, 'com.swarmkit.bakup.keep': 'daily=1' } }, 'no such label'],
   [{ name: 'files{{.Node.ID}}' }, 'stands for several volumes'],
   [{ services: { agent: { ...WEB, deploy: { mode: 'global' } } } }, 'service agent has different files on each'],
   [{ services: { 'files-backup': { image: 'mine' } } }, 'a backup job has this name'],
@@ -96,13 +99,21 @@ it.each<[Given, string]>([
   expect(translated(given).obstacles).toEqual([expect.stringContaining(words)]);
 });
 
-it.each(['com.swarmkit.backups', 'swarmkit.backup', 'com.swarmkit.backup.keep'])(
-  'says that %s alone does nothing',
-  (label) => {
-    const { services, notes } = translated({ labels: { [label]: '@daily' } });
-    expect([Object.keys(services), notes]).toEqual([['web'], [expect.stringContaining('has no effect')]]);
-  },
-);
+it('passes an empty schedule on as a label of the service, and leaves the mount as it was', () => {
+  const { services, volumes, obstacles } = translated({ labels: { 'com.swarmkit.backup': '' }, hasSecret: false });
+  expect([obstacles, volumes?.['files']?.labels]).toEqual([[], {}]);
+  expect(services).toEqual({ web: { ...WEB, deploy: { labels: { 'com.swarmkit.backup.off': 'shop_files' } } } });
+});
+
+it('leaves a setting without a schedule on the volume, for its default job', () => {
+  const labels = { 'com.swarmkit.backup.pause': 'off' };
+  expect(translated({ labels })).toMatchObject({ obstacles: [], notes: [], volumes: { files: { labels } } });
+});
+
+it.each(['com.swarmkit.schedule', 'com.swarmkit.backup.dump'])('says that %s alone does nothing', (label) => {
+  const { services, notes } = translated({ labels: { [label]: '@daily' } });
+  expect([Object.keys(services), notes]).toEqual([['web'], [expect.stringContaining('has no effect')]]);
+});
 
 it("gives an image's volume below a labelled one its job, and notes different schedules", () => {
   const remarks = new Remarks();

@@ -2,33 +2,26 @@ import { join } from 'node:path';
 import { LABEL_PREFIX, nameOf } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { PAYLOAD_BYTES_LIMITS } from '../../../manager/control-api/index.js';
-import { testScheduleProblem } from '../../backups/client/schedule.js';
 import { hasSwarmRepository } from '../../backups/client/swarm-backups.js';
+import { labelProblems, labelSettings } from '../../backups/manager/volume-labels.js';
 import {
-  BACKUP_CHANGING_LABEL,
   BACKUP_DUMP_LABEL,
-  BACKUP_KEEP_LABEL,
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
-  BACKUP_PAUSE_LABEL,
-  BACKUP_TEST_LABEL,
+  BACKUP_OFF_LABEL,
   jobEnvironment,
   jobLabels,
-  KEEP_DEFAULT,
-  KEEP_RULE,
-  keepFlags,
-  PAUSE_RULE,
-  pauseMsIn,
   RESTIC_IMAGE,
   RETRY,
   SECRET_FILE,
   seriesOf,
   serviceNameFor,
+  VOLUME_LABELS,
   type JobSettings,
 } from '../../backups/model/index.js';
 import { ENTRYPOINT } from '../../backups/model/script.js';
 import { COPY_LABEL, isPerSlot, isVolumeName, slotsAt, volumeInSlot, volumePattern } from '../../data/model/index.js';
-import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
+import { NAME_LENGTH_MAX } from '../../jobs/manager/index.js';
 import { localVolumesOf } from '../model/mounts.js';
 import { isSpread, type TasksOf } from '../model/placement.js';
 import {
@@ -45,16 +38,6 @@ import {
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { cutPasswordIn } from './env-files.js';
-
-const LABELS: readonly string[] = [
-  BACKUP_LABEL,
-  BACKUP_KEEP_LABEL,
-  BACKUP_PAUSE_LABEL,
-  BACKUP_CHANGING_LABEL,
-  BACKUP_DUMP_LABEL,
-  BACKUP_LOAD_LABEL,
-  BACKUP_TEST_LABEL,
-];
 
 /** The key under which the stack file declares the secret that holds the project's restic.env. */
 const SECRET_KEY = 'swarmkit-restic';
@@ -113,7 +96,7 @@ export function withBackupJobs(
   tasksOf: TasksOf = () => [],
 ): Project {
   const jobs: Record<string, ProjectService> = {};
-  const services = { ...project.services };
+  const services = { ...mapValues(project.services, (service) => withOptOuts(service, project)) };
   const volumes = { ...project.volumes };
   for (const [key, volume] of Object.entries(project.volumes ?? {})) {
     const settings = settingsOf({ project, key, volume }, remarks);
@@ -187,29 +170,18 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
   const { key, volume } = candidate;
   const { name, labels = {} } = volume;
   const labelKey = (label: string): string => `volumes.${key}.labels.${label}`;
-  const { [BACKUP_LABEL]: schedule, [BACKUP_KEEP_LABEL]: rules, [BACKUP_CHANGING_LABEL]: changing = 'fail' } = labels;
-  const mayBeBackupLabel = (label: string): boolean =>
-    (label.startsWith(LABEL_PREFIX) && label !== COPY_LABEL) || /swarmkit.*backup/i.test(label);
-  for (const label of Object.keys(labels).filter(mayBeBackupLabel)) {
-    if (!LABELS.includes(label)) {
-      const effect = schedule === undefined ? 'it has no effect, and this volume gets NO BACKUP' : 'it has no effect';
-      remarks.note('backup-label', labelKey(label), `${effect}: a volume takes ${LABELS.join(', ')}`);
-    } else if (schedule === undefined)
+  const schedule = labels[BACKUP_LABEL];
+  const problems = new Map(labelProblems(labels));
+  const users = usersOf(candidate);
+  if (users.length === 0) return undefined;
+  for (const [label, problem] of problems) remarks.refuse(labelKey(label), problem);
+  for (const label of Object.keys(labels).filter((one) => one.startsWith(LABEL_PREFIX) && !problems.has(one))) {
+    if (label !== COPY_LABEL && !VOLUME_LABELS.includes(label))
+      remarks.note('backup-label', labelKey(label), `it has no effect: a volume takes ${VOLUME_LABELS.join(', ')}`);
+    if (schedule === undefined && [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].includes(label))
       remarks.note('backup-label', labelKey(label), `it has no effect without ${BACKUP_LABEL}`);
   }
-  const users = usersOf(candidate);
-  if (!schedule || users.length === 0) return undefined;
-  const problem = scheduleProblem(schedule);
-  if (problem !== undefined) remarks.refuse(labelKey(BACKUP_LABEL), `${problem}: write a schedule such as "0 3 * * *"`);
-  const keep = keepFlags(rules ?? KEEP_DEFAULT);
-  if (keep === undefined) remarks.refuse(labelKey(BACKUP_KEEP_LABEL), KEEP_RULE);
-  if (changing !== 'fail' && changing !== 'allow')
-    remarks.refuse(labelKey(BACKUP_CHANGING_LABEL), 'write fail or allow');
-  const pauseMs = pauseMsIn(labels[BACKUP_PAUSE_LABEL] ?? '');
-  if (labels[BACKUP_PAUSE_LABEL] && pauseMs === undefined) remarks.refuse(labelKey(BACKUP_PAUSE_LABEL), PAUSE_RULE);
-  const test = labels[BACKUP_TEST_LABEL]?.trim() || undefined;
-  const testProblem = testScheduleProblem(test);
-  if (testProblem !== undefined) remarks.refuse(labelKey(BACKUP_TEST_LABEL), testProblem);
+  if (!schedule) return undefined;
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
   const isForEachSlot = slotVolumesOf(candidate, () => []) !== undefined;
   if (!isVolumeName(name) && !isForEachSlot) {
@@ -222,24 +194,26 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
       `service ${spread.name} has different files on each of its nodes: ${remedy}`,
     );
   }
-  const dump = labels[BACKUP_DUMP_LABEL]?.trim() || undefined;
-  const load = labels[BACKUP_LOAD_LABEL]?.trim() || undefined;
-  if (dump !== undefined && load === undefined) {
+  const settings = labelSettings(labels);
+  if (settings.dump !== undefined && settings.load === undefined) {
     remarks.refuse(
       labelKey(BACKUP_LOAD_LABEL),
       'a dump needs a load command: add the command that reads the dump from its input',
     );
   }
-  const allowsChanges = changing === 'allow';
-  return {
-    schedule,
-    keep: keep ?? '',
-    allowsChanges,
-    pauseMs,
-    test,
-    dump,
-    load,
-  };
+  return { ...settings, schedule };
+}
+
+/** Tells the leader which of the service's volumes have an empty schedule, and so get no default backup. */
+function withOptOuts(service: ProjectService, { volumes }: Project): ProjectService {
+  const names = (service.volumes ?? []).flatMap(({ type, source = '' }) => {
+    const volume = type === 'volume' ? volumes?.[source] : undefined;
+    return volume?.labels?.[BACKUP_LABEL] === '' ? volume.name : [];
+  });
+  if (names.length === 0) return service;
+  const { deploy } = service;
+  const listed = [deploy?.labels?.[BACKUP_OFF_LABEL] ?? [], ...new Set(names)].flat().join();
+  return { ...service, deploy: { ...deploy, labels: { ...deploy?.labels, [BACKUP_OFF_LABEL]: listed } } };
 }
 
 function checkJob({ name, service, project }: NamedService, isTaken: boolean, remarks: Remarks): void {
@@ -284,6 +258,6 @@ function withoutOurLabels(volume: Declared): Declared {
   if (volume.labels?.[BACKUP_LABEL] === undefined) return volume;
   return {
     ...volume,
-    labels: Object.fromEntries(Object.entries(volume.labels).filter(([key]) => !LABELS.includes(key))),
+    labels: Object.fromEntries(Object.entries(volume.labels).filter(([key]) => !VOLUME_LABELS.includes(key))),
   };
 }

@@ -6,6 +6,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { isDefaultBackup } from '../../../specs/job-kinds.js';
 import { COPY_LABEL, DATA_LABEL } from './labels.js';
 
 /** The template for the task's slot, which is the only template that a volume pattern keeps. */
@@ -127,6 +128,8 @@ export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
 
 /** The {@link volumePattern} of each local volume of the service. */
 export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] {
+  // A default backup only follows its volume. It must not make the volume count as used.
+  if (isDefaultBackup({ spec })) return NONE;
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
 }
 

@@ -17,7 +17,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { Code, newId, SwarmError } from '../../../base/index.js';
-import { CRON_OF_LABEL } from '../../../specs/labels.js';
+import { CRON_OF_LABEL, DEFAULT_BACKUP_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { madeByItself } from '../../automation/model/index.js';
@@ -31,6 +31,9 @@ const ATTEMPTS = 3n;
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz'.split('');
 
 const BY_HAND = 'by hand';
+
+/** Those of our labels that a run gets from its job. */
+const INHERITED = [DATA_LABEL, DEFAULT_BACKUP_LABEL];
 
 /** A run to start. */
 export interface NewRun {
@@ -86,7 +89,9 @@ function runSpec(
   if (spec === undefined) return undefined;
   const name = spec.annotations?.name ?? '';
   const { update: _, rollback: __, ...kept } = spec;
-  const own = Object.keys(spec.annotations?.labels ?? {}).filter((label) => isOwnLabel(label) && label !== DATA_LABEL);
+  const own = Object.keys(spec.annotations?.labels ?? {}).filter(
+    (label) => isOwnLabel(label) && !INHERITED.includes(label),
+  );
   const time = timeMs === undefined ? BY_HAND : new Date(timeMs).toISOString();
   const labelled = withLabels(kept, {
     ...Object.fromEntries(own.map((label) => [label, undefined])),

@@ -1,5 +1,6 @@
 import { labelError, type ServiceSpec } from '../../../api/index.js';
 import { LABEL_RULES, usesLabel } from '../model/label-rules.js';
+import { checkVolumeLabels } from '../../backups/manager/volume-labels.js';
 import { cronSettings } from '../../jobs/manager/cron-settings.js';
 import { versionsKept, type PayloadSpec } from '../../secret-versions/manager/payload-versions.js';
 import { requestedStackSettings } from '../../stacks/model/stack-settings.js';
@@ -16,9 +17,9 @@ export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined)
   for (const parse of SERVICE_PARSERS) checkNew(parse, spec, stored);
 }
 
-/** The same for the labels that have a rule. Some are the container's, so every service is checked. */
+/** The same for the labels that have a rule. Some are on its container or volumes, so every service is checked. */
 export function checkLabelRules(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  for (const parse of RULE_PARSERS) checkNew(parse, spec, stored);
+  for (const parse of [...RULE_PARSERS, checkVolumeLabels]) checkNew(parse, spec, stored);
 }
 
 /** The same for a secret or config. */

@@ -1,3 +1,5 @@
+import { equals } from '@bufbuild/protobuf';
+
 import {
   ConfigSpecSchema,
   containerOfSpec,
@@ -7,16 +9,19 @@ import {
   ServiceSpecSchema,
   stackOf,
   UpdateServiceRequest_Rollback,
+  withLabels,
+  type Service,
   type ServiceSpec,
   type UpdateServiceRequest,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
-import { oneOffOf } from '../../../specs/job-kinds.js';
+import { isCronJob, isDefaultBackup, oneOffOf } from '../../../specs/job-kinds.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import type { Objects } from '../../../store/index.js';
 import { authorOf, BACKUP_PIPE_LABEL } from '../../backups/model/index.js';
 import { withContainer } from '../../backups/model/restic-task.js';
 import { rollbackChanges } from '../../deployments/manager/index.js';
+import { CRON_RUN_LABEL } from '../../jobs/model/labels.js';
 import { referencesOf } from '../../secret-versions/manager/index.js';
 import { VERSIONS_LABEL } from '../../secret-versions/model/labels.js';
 import { REVISION_KIND, sortedRevisions, STACK_ROLLBACK_LABEL } from '../../stacks/model/index.js';
@@ -68,15 +73,25 @@ export function judgeServiceUpdate(
   requester: Requester,
   { serviceId, serviceVersion, spec, rollback }: UpdateServiceRequest,
 ): void {
-  const old = judgeStored(requester, 'service', serviceId);
+  const old = required(requester, 'service', serviceId);
+  const onlyStarts = rollback === UpdateServiceRequest_Rollback.NONE && startsDefaultBackup(requester, old, spec);
+  if (!onlyStarts) judgeStored(requester, 'service', serviceId);
   // With a version from the future, the leader could apply the update to a spec that was never checked.
   if ((serviceVersion?.index ?? 0n) > (old.meta?.version?.index ?? 0n))
     throw new SwarmError(Code.UNKNOWN, 'update out of sequence');
+  if (onlyStarts) return;
   judgeSpec(requester, 'service', spec, old.spec);
   if (rollback !== UpdateServiceRequest_Rollback.NONE && old.previousSpec !== undefined) {
     judgeSpec(requester, 'service', old.previousSpec, old.previousSpec, ', in its previous spec');
   }
   judgeStackRollback(requester, spec);
+}
+
+/** Whether the spec only asks for a run of the default backup of one of the user's volumes. */
+function startsDefaultBackup({ user, facts }: Requester, job: Service, spec: ServiceSpec | undefined): boolean {
+  if (job.spec === undefined || spec === undefined || !isDefaultBackup(job) || !isCronJob(job)) return false;
+  const asked = withLabels(job.spec, { [CRON_RUN_LABEL]: 'now' });
+  return isOwn(user, ownerOf(facts, job.spec.annotations)) && equals(ServiceSpecSchema, spec, asked);
 }
 
 export function judgePayloadUpdate(requester: Requester, table: 'secret' | 'config', id: string, spec: Spec): void {

@@ -1,4 +1,5 @@
 import {
+  NAMESPACE_LABEL,
   stackOf,
   type AdoptedProject,
   type Annotations,
@@ -8,9 +9,10 @@ import {
   type User,
 } from '../../../api/index.js';
 import { oneOffOf } from '../../../specs/job-kinds.js';
-import { CRON_OF_LABEL } from '../../../specs/labels.js';
+import { CRON_OF_LABEL, DEFAULT_BACKUP_LABEL } from '../../../specs/labels.js';
 import { by, type Objects, type ReadTransaction } from '../../../store/index.js';
 import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
+import { backedUpBy } from '../../backups/model/index.js';
 import { enteredBy } from '../../backups/model/job-author.js';
 import { dataRecord } from '../../data/model/index.js';
 import { storedSettings } from '../../proxy/model/index.js';
@@ -64,15 +66,23 @@ export function isOwn(user: User, annotations: Annotations | undefined): boolean
 
 /**
  * The annotations that decide who owns an object. A cron run or a one-off command has no stack label, and takes those
- * of its service.
+ * of its service. A default backup belongs to the stack of its volume.
  */
 export function ownerOf(facts: Facts, annotations: Annotations | undefined): Annotations | undefined {
+  if (annotations?.labels[DEFAULT_BACKUP_LABEL] !== undefined) return ownerOfBackup(facts, annotations);
   const service = oneOffOf(annotations);
   if (service !== undefined) return facts.named('service', service)?.spec?.annotations;
   const job = annotations?.labels[CRON_OF_LABEL];
   if (job === undefined || stackOf({ annotations }) !== undefined || !annotations?.name.startsWith(`${job}-`))
     return annotations;
   return facts.named('service', job)?.spec?.annotations;
+}
+
+function ownerOfBackup(facts: Facts, annotations: Annotations): Annotations {
+  const job = facts.named('service', annotations.labels[CRON_OF_LABEL] ?? annotations.name);
+  const stack = job && facts.stackOfVolume(backedUpBy(job) ?? '');
+  if (stack === undefined) return annotations;
+  return { ...annotations, name: `${stack}_${annotations.name}`, labels: { [NAMESPACE_LABEL]: stack } };
 }
 
 export function whyNotOwn(user: User, annotations: Annotations | undefined): string | undefined {

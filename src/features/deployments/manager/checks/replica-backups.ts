@@ -1,9 +1,11 @@
 import { listOf } from '../../../../base/index.js';
-import { uncoveredReplicas } from '../../../backups/model/index.js';
+import { swarmRepositorySettings, uncoveredReplicas } from '../../../backups/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 
 /** Warns if a service is scaled up, and the volumes of the new replicas lack the backups that the others have. */
 export function replicaBackups(change: Change): readonly Problem[] {
+  // With a repository, the leader gives those volumes default jobs.
+  if (swarmRepositorySettings(change.tx) !== undefined) return [];
   return writtenServices(change).flatMap(({ name, old, next }) => {
     if (old === undefined) return [];
     const tasksOf = () => change.facts.tasks.filter(({ serviceId }) => serviceId === old.id);
