@@ -255,7 +255,7 @@ export const LABELS = {
   ],
   drain: [
     'node',
-    'you, or `swarmctl node drain --wait`',
+    'you, or `swarmctl node drain`',
     'on a paused node: [move its tasks, then drain it](placement.md#drain-a-node-without-downtime)',
   ],
   ssh: ['node', '`swarmctl node add`', "the machine's ssh address, for the [test of the ports](node-add.md#checks)"],

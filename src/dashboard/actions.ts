@@ -203,7 +203,7 @@ function ourCommand(action: SimpleAction, name: string, { socket }: ActionContex
     scale: argv`swarmctl service scale ${`${name}=${action.kind === 'scale' ? action.replicas : 0}`}`,
     restart: argv`swarmctl service update ${name} --force`,
     rollback: argv`swarmctl service rollback ${name}`,
-    drain: argv`swarmctl node drain ${name} --wait`,
+    drain: argv`swarmctl node drain ${name}`,
     activate: argv`swarmctl node activate ${name}`,
     rebalance: argv`swarmctl service rebalance --all`,
   };

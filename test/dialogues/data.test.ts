@@ -92,7 +92,7 @@ it('tells volumes apart whose names differ in case, and brings those of one task
 
 it('reports a volume that was left behind before it had a record, with a command that fixes it', async () => {
   await run(`${CREATE} --label com.swarmkit.data.keep=false`, 'nodes w2');
-  await run('node drain w1', 'advance 10s', 'node activate w1');
+  await run('node drain w1 --now', 'advance 10s', 'node activate w1');
   expect(findings()).toEqual([]);
   await run('service update db --label-rm com.swarmkit.data.keep', 'advance 10s');
   expect(findings()).toMatchObject([{ what: 'service db has left pg behind on w1' }]);

@@ -83,7 +83,7 @@ it('starts again on one node after the loss of its own, under a new leader', asy
   expect(onlyNode(3)).toBe(next);
 });
 
-it.each(['', ' --wait &'])('leaves a drained node as one: node drain%s', async (flags) => {
+it.each([' --now', ' &'])('leaves a drained node as one: node drain%s', async (flags) => {
   const home = await deployThree();
   await run(`node drain ${home}${flags}`, 'advance 1s', 'change-leader', 'advance 60s');
   expect(onlyNode(3)).not.toBe(home);

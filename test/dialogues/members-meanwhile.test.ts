@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { assert, describe, expect, it } from 'vitest';
 
 import { DeployedService_State, serviceNameOf } from '../../src/api/index.js';
 import { deploymentsOf } from '../../src/features/stacks/model/index.js';
+import { drainedNode } from '../../src/features/rebalance/model/index.js';
 import { DEPLOY, memberDialogues, members, replicas } from './members.test-helper.js';
 
 const { run, answer, world, running, images, nodes, nodeOf } = memberDialogues();
@@ -58,7 +59,13 @@ describe('while a bad update waits', () => {
   it('a drain moves the volume of a replica that waits with two tasks', async () => {
     await run(replicas('db:1'), DEPLOY, replicas('bad'), 'deploy --detach', 'advance 3s');
     const [node] = nodes();
-    await run(`node drain ${node}`, 'nodes w4', 'advance 1s');
+    // A stock leader accepts this drain, which takes the majority.
+    await world().store.update((tx) => {
+      const stored = tx.get('node', node ?? '');
+      assert(stored?.spec);
+      tx.update('node', { ...stored, spec: drainedNode(stored.spec) });
+    });
+    await run('nodes w4', 'advance 1s');
     expect(await run(`node drain ${node} --move-data --plan`)).toMatch(/ w4 +shop_db/);
   });
 });

@@ -84,11 +84,23 @@ describe.each([
   });
 
   it('lets a safe drain stop a member only while the others are healthy', async () => {
-    await run('node drain w1 --wait');
-    expect(await fail('node drain w2 --wait --timeout 1m')).toMatch(/waits for member .* on node w1, which is drained/);
+    await run('node drain w1');
+    expect(await fail('node drain w2 --timeout 1m')).toMatch(/waits for member .* on node w1, which is drained/);
     expect(hasDrained('w2')).toBe(false);
     await run('node activate w1', 'advance 30s');
     expect([hasDrained('w2'), nodes(), fewest()]).toEqual([true, ['w1', 'w3'], 2]);
+  });
+
+  it('refuses a drain at once only if that takes its majority', async () => {
+    await run('node drain w1 --now');
+    const refused = await fail('node drain w2 --now');
+    expect(refused).toMatch(
+      /2 of the 3 members of db are healthy.*would take their majority.*swarmctl stack stop shop/s,
+    );
+    await run('advance 30s');
+    expect([hasDrained('w2'), fewest()]).toEqual([false, 2]);
+    await run('stack stop shop', 'node drain w2 --now');
+    expect(hasDrained('w2')).toBe(true);
   });
 
   it('moves a member only to a node without another, and only while the others are healthy', async () => {
@@ -283,7 +295,7 @@ describe('mistakes', () => {
   });
 });
 
-describe.each(['lose', 'node drain'])('a stack without members, after "%s" of the node of a service', (verb) => {
+describe.each(['lose', 'node drain --now'])('a stack without members, after "%s" of the node of a service', (verb) => {
   const FILES = 'volume=files com.swarmkit.data=stay';
   let home: string;
 

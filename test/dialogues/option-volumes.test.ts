@@ -57,7 +57,7 @@ it.each(['quota', 'disk', 'directory', 'sockets'])('keeps tasks with the volume 
   await run('nodes w2');
   await create('web', [volume], 1);
   expect([records(), running()]).toEqual([[`${volume} w1`], ['db w1', 'web w1']]);
-  await run('node drain w1', 'advance 30s');
+  await run('node drain w1 --now', 'advance 30s');
   expect(running()).toEqual([]);
 });
 

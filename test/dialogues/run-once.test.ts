@@ -46,7 +46,7 @@ it('counts as complete everywhere, also after failed attempts', async () => {
 });
 
 it('counts as complete when a node on which it has run is drained', async () => {
-  await run('image seed:1 ends=1s', `${SEED} --mode global`, 'advance 5s', 'node drain w1', 'advance 3m');
+  await run('image seed:1 ends=1s', `${SEED} --mode global`, 'advance 5s', 'node drain w1 --now', 'advance 3m');
   expect(await verdicts()).toEqual(COMPLETE);
   expect(await dialogue.answer('node activate w1')).not.toContain('seed');
 });

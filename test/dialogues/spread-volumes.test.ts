@@ -92,7 +92,7 @@ describe('a Compose service without the label for data', () => {
   it.each([
     ['has ended before', ['fail shop_kv.1']],
     ['has a new leader', ['change-leader']],
-    ['had to leave its node', ['node drain FIRST', 'node activate FIRST']],
+    ['had to leave its node', ['node drain FIRST --now', 'node activate FIRST']],
     ['was scaled to zero', ['service scale shop_kv=0']],
   ])('returns to the copy of its first replica, even if that %s', async (_what, commands) => {
     await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
@@ -157,7 +157,7 @@ describe('the volume of a slot that scaling has removed', () => {
 
   it('is not said to stop the service when its node is drained', async () => {
     await dialogue.answer('service scale shop_kv=2');
-    expect(await dialogue.answer(`node drain ${homeOf('kv-3')}`)).not.toContain('cannot run');
+    expect(await dialogue.answer(`node drain ${homeOf('kv-3')} --now`)).not.toContain('cannot run');
     expect(findings()).toMatchObject([{ code: 'data-stranded', severity: 'note' }]);
   });
 

@@ -197,9 +197,13 @@ describe('nodes', () => {
 
   test('change their availability, role and labels', async () => {
     const spec = (): unknown => world.store.view((tx) => tx.get('node', 'node1')?.spec);
-    expect(await world.run('node drain alpha')).toEqual({ code: 0, out: 'alpha\n', err: '' });
+    expect(await world.run('node drain alpha --now')).toEqual({ code: 0, out: 'alpha\n', err: '' });
     expect(spec()).toMatchObject({ availability: 2 });
-    expect(await world.run('node drain alpha')).toEqual({ code: 0, out: '', err: 'node alpha: nothing to change\n' });
+    expect(await world.run('node drain alpha --now')).toEqual({
+      code: 0,
+      out: '',
+      err: 'node alpha: nothing to change\n',
+    });
     await world.run('node pause alpha');
     expect(spec()).toMatchObject({ availability: 1 });
     await world.run('node activate alpha');

@@ -11,6 +11,7 @@ import { checkHosts } from '../../features/proxy/model/checks.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { checkOrder } from '../../features/start-order/model/service-order.js';
 import { checkGrantedLimits, withGrantedLimits } from '../../features/users/model/preview-limits.js';
+import { checkMajorities } from '../../specs/member-drains.js';
 import type { ReadTransaction } from '../../store/index.js';
 import type { ServiceDraft, WriteContext } from './deps.js';
 
@@ -45,4 +46,5 @@ export function admitNetworkSpec(tx: ReadTransaction, spec: NetworkSpec): Networ
 
 export function admitNode(tx: ReadTransaction, before: Node, after: Node): void {
   checkSafeDrain(tx, before, after);
+  checkMajorities(tx, before, after);
 }

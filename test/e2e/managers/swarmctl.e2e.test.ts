@@ -108,7 +108,7 @@ describe('swarmctl', () => {
     expect(id).toMatch(/^[a-z0-9]{25}\n$/);
     expect((await swarmctl('node', 'inspect', 'alpha')).out).toContain('READY');
     await good('node', 'update', 'alpha', '--label', 'disk=ssd');
-    await good('node', 'drain', id.trim().slice(0, 8));
+    await good('node', 'drain', '--now', id.trim().slice(0, 8));
     for (const command of ['pause', 'activate']) await again('node', command, id.trim().slice(0, 8));
     expect(JSON.parse(await again('node', 'ls', '--json'))).toMatchObject([
       { spec: { annotations: { labels: { disk: 'ssd' } }, availability: 'ACTIVE' }, managerStatus: { leader: true } },

@@ -142,7 +142,7 @@ requires({ ...PROXY_LAB, earlierRelease: true })('replicas behind the proxy on t
     await swarm.swarmctl('service scale shop=3');
     // The drain also stops the node's proxy, which may reset a client's kept connection.
     const failures = await failedPosts('a drain', doors(), SHOP, async () => {
-      await swarm.swarmctl('node drain n3');
+      await swarm.swarmctl('node drain n3 --now');
       await untilContainers(0, [hostAt(2)]);
       await converged(swarm.manager.docker, 'shop', 3, HEAVY);
     });

@@ -7,7 +7,7 @@ import { dataRecord } from '../../../src/features/data/model/index.js';
 import { filesOf, RestoreSwarm, SHOP } from './restore-swarm.js';
 
 /** Commands that keep `shop_db` off w3. */
-const CLOSINGS = ['node pause w3', 'node drain w3', 'node update w3 --label-add db=no'];
+const CLOSINGS = ['node pause w3', 'node drain w3 --now', 'node update w3 --label-add db=no'];
 
 function start(): Promise<RestoreSwarm> {
   return RestoreSwarm.start(1, { ...SHOP, db: { volumes: ['pg'], constraint: 'node.labels.db!=no' } });

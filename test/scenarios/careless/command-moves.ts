@@ -145,11 +145,11 @@ export const COMMAND_MOVES: readonly Move[] = [
   ...['drain', 'pause'].map(
     (verb): Move => ({
       name: `${verb}s the node`,
-      covers: [`node ${verb}`, 'node activate'],
+      covers: [`node ${verb}`, 'node activate', ...(verb === 'drain' ? usesIn('node drain --now') : [])],
       async make(user) {
         const node = user.pick([user.home, user.home, otherNode(user)]);
         activateLater(user, node);
-        await user.run(`node ${verb} ${node}`);
+        await user.run(`node ${verb} ${node} ${verb === 'drain' ? '--now' : ''}`);
         await user.linger();
       },
     }),

@@ -63,7 +63,7 @@ export abstract class ShellUser<Stage extends ShellStage, Self> {
     const command = commandIn(args);
     const lacks = (flag: string): boolean => command?.flags.includes(flag) === true && !args.includes(flag);
     const movesData = args.includes('--move-data');
-    const waits = lacks('--timeout') && !args.includes('--detach') && (movesData || !lacks('--wait'));
+    const waits = lacks('--timeout') && !args.includes('--detach') && !args.includes('--now');
     const asks = lacks('--yes') && (movesData || command?.name !== 'node drain');
     args.splice(2, 0, ...(asks ? ['--yes'] : []), ...(waits ? ['--timeout', this.waitLimit] : []));
     for (const one of usesIn(args.join(' '))) this.used.add(one);

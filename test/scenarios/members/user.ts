@@ -88,8 +88,9 @@ export class GroupUser extends ShellUser<GroupStage, GroupUser> {
   override async run(line: string, heedsWarnings = true): Promise<Outcome> {
     const { rules, witness, judge, world } = this.stage;
     const [, verb, node = ''] = /^node (drain|activate) (\S+)/.exec(line) ?? [];
-    const isSafeDrain = verb === 'drain' && /--wait|--move-data/.test(line);
-    if (verb === 'drain' && !isSafeDrain) witness.drainedAtOnce.add(node);
+    const isSafeDrain = verb === 'drain' && !line.includes('--now');
+    const isFirstAtOnce = verb === 'drain' && !isSafeDrain && !witness.drainedAtOnce.has(node);
+    if (isFirstAtOnce) witness.drainedAtOnce.add(node);
     for (const member of this.#reassignedBy(line)) rules.reassigns(member);
     if (line.startsWith('data assign')) for (const word of line.split(' ')) world.rollouts.assignedByHand.add(word);
     const command = this.start(line);
@@ -99,7 +100,8 @@ export class GroupUser extends ShellUser<GroupStage, GroupUser> {
     if (heedsWarnings) for (const member of placed) rules.places(member, command);
     const outcome = await this.#disturbed(command);
     world.rollouts.assignedByHand.clear();
-    if (verb === 'activate' && outcome.code === 0) witness.drainedAtOnce.delete(node);
+    const isRefused = isFirstAtOnce && outcome.text.includes('would take their majority');
+    if (isRefused || (verb === 'activate' && outcome.code === 0)) witness.drainedAtOnce.delete(node);
     if (outcome.code !== 0 && (isSafeDrain || line.startsWith('data move')))
       rules.refused(line, outcome.text.slice(outcome.text.lastIndexOf('swarmctl: ')));
     judge.checkNothingLost();

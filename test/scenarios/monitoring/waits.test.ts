@@ -38,12 +38,12 @@ it('names the pull for which a service waits', async () => {
   expect(cluster.errors).toEqual([]);
 });
 
-it.each(['pause', 'drain'])('attaches a container on a node with the availability %s', async (availability) => {
+it.each(['pause', 'drain --now'])('attaches a container on a node after node %s', async (verb) => {
   const { cluster, run } = await swarm();
   const { manager } = cluster;
   const spec = create(NetworkSpecSchema, { annotations: { name: 'shared' }, attachable: true });
   await cluster.wait(cluster.control().createNetwork({ spec }, CALL));
-  expect(await run(`node ${availability} ${manager.nodeId}`)).toMatchObject({ code: 0 });
+  expect(await run(`node ${verb} ${manager.nodeId}`)).toMatchObject({ code: 0 });
   const allocator = createClient(ResourceAllocator, cluster.network.host(manager.host).dialSocket(CONTROL_SOCKET));
   const request = { containerId: 'box', config: { target: 'shared' } };
   const { attachmentId } = await cluster.wait(allocator.attachNetwork(request, CALL));

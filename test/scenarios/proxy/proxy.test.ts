@@ -377,7 +377,7 @@ it('refuses a constraint that leaves it no node, and only warns of one that it h
   const before = stored('swarm-proxy');
   expect((await run(edge)).code).toBe(1);
   await run(`node update ${node} --add-label edge=true`);
-  await run(`node drain ${node}`);
+  await run(`node drain ${node} --now`);
   await cluster.step(1_000);
   expect(await run(edge)).toMatchObject({ code: 1, err: expect.stringContaining('are down, drained or paused') });
   expect(stored('swarm-proxy')).toBe(before);

@@ -87,7 +87,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   'node upgrade': { 'Upgrade two servers, one after the other': 'root@node1 root@node2' },
   'node drain': {
-    "Start replacements elsewhere, and then stop the node's tasks": 'node2 --wait',
+    "Start replacements elsewhere, and then stop the node's tasks": 'node2',
     'Move its volumes too': 'node2 --move-data',
   },
   'node update': { 'Give a node a label for placement constraints': 'node2 --label-add disk=ssd' },

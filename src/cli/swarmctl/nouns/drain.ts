@@ -1,11 +1,12 @@
 import { Option } from 'commander';
 
-import type { NodeSpec } from '../../../api/index.js';
+import { stockLeaderRefusal, type NodeSpec } from '../../../api/index.js';
 import { argv, Code, commandLine, counted, oneLine, SwarmError } from '../../../base/index.js';
 import { drainAdvice } from '../../../features/data/client/node-advice.js';
 import { memberAdviceFor, volumesOn, type NodeVolumes } from '../../../features/data/client/node-volumes.js';
+import { isLeaderStock } from '../../../features/leader-abilities.js';
 import { volumesToDrain } from '../../../features/previews/client/drained-previews.js';
-import { followDrain, type DrainState } from '../../../features/rebalance/client/drain.js';
+import { followDrain, type DrainProgress, type DrainState } from '../../../features/rebalance/client/drain.js';
 import { drainedNode, safelyDrainedNode } from '../../../features/rebalance/model/index.js';
 import { asStep } from '../as-step.js';
 import { forEach } from '../each.js';
@@ -19,6 +20,7 @@ import { drainWithData, notePreviews, type MoveDataFlags } from './drain-data.js
 const REASONS_MAX = 3;
 
 interface DrainFlags extends MoveDataFlags {
+  readonly now?: boolean;
   readonly wait?: boolean;
   readonly moveData?: boolean;
 }
@@ -26,19 +28,17 @@ interface DrainFlags extends MoveDataFlags {
 /** Changes the spec of a node, and prints the node as the user typed it. */
 export type ChangeNode = (session: Session, given: string, change: (spec: NodeSpec) => NodeSpec) => Promise<void>;
 
-/**
- * Adds `node drain`. Without `--wait` it stops the tasks at once, as SwarmKit does; with `--wait` it first starts
- * replacements.
- */
+/** Adds `node drain`, which first starts replacements. With `--now` it stops the tasks at once, as SwarmKit does. */
 export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
   noun.command<DrainFlags>(
     {
       usage: 'drain <nodes...>',
-      description: 'Move the tasks of nodes elsewhere; without --wait, all of them stop at once',
+      description: 'Move the tasks of nodes elsewhere, and wait until they have left',
       options: [
-        new Option('--wait', 'avoid downtime: start replacements elsewhere first, and wait until the node is drained'),
-        new Option('--timeout <duration>', 'with --wait or --move-data: stop waiting after this time'),
-        new Option('--move-data', "first move the node's volumes to nodes that fit; implies --wait"),
+        new Option('--now', 'stop all tasks at once; those with volumes stay down until the node is active again'),
+        new Option('--wait', 'keep waiting even if no task has left for ten minutes'),
+        new Option('--timeout <duration>', 'stop waiting after this time'),
+        new Option('--move-data', "first move the node's volumes to nodes that fit"),
         listOption('--to <nodes>', 'with --move-data: the nodes to choose from (default: all active nodes)'),
         new Option('--plan', 'with --move-data: only show which volume would go where'),
         new Option('-y, --yes', 'with --move-data: do not prompt for confirmation'),
@@ -56,22 +56,22 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
       };
       const misplaced = (['to', 'plan', 'yes'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);
       if (misplaced !== undefined) throw new UsageError(`--${misplaced}: only with --move-data`);
-      if (flags.wait !== true && flags.moveData !== true) {
-        if (flags.timeout !== undefined) throw new UsageError('--timeout: only with --wait');
-        await forEach(session, nodes, async (given) =>
+      if (flags.now === true) {
+        if (flags.wait || flags.moveData || flags.timeout !== undefined)
+          throw new UsageError('--now: not with --wait, --timeout or --move-data, because it does not wait');
+        return forEach(session, nodes, async (given) =>
           drain(given, await volumesOn(session, await resolveNode(session, given)), drainedNode),
         );
-        if (!session.terminal.isInputTyped) return;
-        return session.report.note(
-          'note: all tasks there stop at once; with --wait, a drain starts their replacements first',
-        );
       }
+      const givesUp = flags.wait !== true && flags.timeout === undefined;
+      if (!flags.wait && !flags.moveData && isLeaderStock((await session.control.listNodes({}, session.call)).nodes))
+        throw stockLeaderRefusal('start replacements first', 'stop all tasks at once with --now');
       const drainSafely = async (given: string): Promise<void> => {
         const volumes = await volumesToDrain(session, await resolveNode(session, given));
         // With --move-data, the plan has said it.
         if (flags.moveData !== true) await notePreviews(session, volumes.node, volumes.previews);
         await drain(given, volumes, safelyDrainedNode);
-        await follow(session, given);
+        await follow(session, given, givesUp);
         if (flags.moveData !== true) await session.report.result(`node ${given}: drained`);
       };
       if (flags.moveData !== true) return forEach(session, nodes, drainSafely);
@@ -83,21 +83,30 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
   );
 }
 
-async function follow(session: Session, given: string): Promise<void> {
-  const { id } = await resolveNode(session, given);
+async function follow(session: Session, given: string, givesUp: boolean): Promise<void> {
+  const { id: nodeId } = await resolveNode(session, given);
   const label = `node ${given}`;
+  const cancel = commandLine(argv`swarmctl node activate ${given}`);
+  const force = {
+    text: 'to stop the remaining tasks at once',
+    command: commandLine(argv`swarmctl node drain ${given} --now`),
+  };
+  let isTold = false;
   await asStep(session, { label, done: 'all tasks have left', isMinor: true }, async (show) => {
-    const last = await followDrain(session, id, async (state) => {
-      if (state.kind !== 'drained') await show(tasksText(state), { problem: reasonsOf(state).join(', ') });
+    const last = await followDrain(session, { nodeId, givesUp }, async (progress) => {
+      const { state, hasStalled } = progress;
+      if (state.kind === 'drained') return;
+      await show(tasksText(state), { problem: reasonsOf(progress).join(', ') });
+      if (!hasStalled || isTold) return;
+      isTold = true;
+      await session.report.note(`${label}: the drain waits`, { text: 'to cancel it', command: cancel }, force);
     });
-    if (last.kind === 'drained') return;
-    if (last.kind === 'cancelled') throw new SwarmError(Code.ABORTED, `${label}: the drain was cancelled`);
-    session.report.explain({
-      standing: [`the drain continues; ${commandLine(argv`swarmctl node activate ${given}`)} cancels it`],
-      next: { text: 'to stop the remaining tasks at once', command: commandLine(argv`swarmctl node drain ${given}`) },
-    });
-    const state = [tasksText(last), ...reasonsOf(last)].join(', ');
-    throw new SwarmError(Code.DEADLINE_EXCEEDED, `${label}: gave up waiting: ${state}`);
+    const { state } = last;
+    if (state.kind === 'drained') return;
+    if (state.kind === 'cancelled') throw new SwarmError(Code.ABORTED, `${label}: the drain was cancelled`);
+    session.report.explain({ standing: [`the drain continues; ${cancel} cancels it`], next: force });
+    const text = [tasksText(state), ...reasonsOf(last)].join(', ');
+    throw new SwarmError(Code.DEADLINE_EXCEEDED, `${label}: gave up waiting: ${text}`);
   });
 }
 
@@ -106,6 +115,7 @@ function tasksText(state: Exclude<DrainState, { kind: 'drained' }>): string {
   return state.kind === 'stopping' ? `${tasks} stopping` : `${tasks} left, ${state.beingReplaced} being replaced`;
 }
 
-function reasonsOf(state: DrainState): readonly string[] {
-  return 'reasons' in state ? state.reasons.slice(0, REASONS_MAX) : [];
+function reasonsOf({ state, hasStalled }: DrainProgress): readonly string[] {
+  if (!('reasons' in state)) return [];
+  return [...state.reasons, ...(hasStalled ? state.delays : [])].slice(0, REASONS_MAX);
 }

@@ -163,7 +163,7 @@ describe('a drain that waits', () => {
   test('pauses the node, requests moves, and ends when the node is drained', async () => {
     await world.run('service create --name web --image nginx --detach');
     await world.putTasks(TaskState.RUNNING);
-    const drained = world.run('node drain alpha --wait --verbose');
+    const drained = world.run('node drain alpha --verbose');
     await world.clock.advance(2000);
     expect(node().spec).toMatchObject({ availability: NodeSpec_Availability.PAUSE });
     expect(node().spec?.annotations?.labels).toEqual({ zone: 'a', [DRAIN_LABEL]: 'true' });
@@ -195,6 +195,16 @@ describe('a drain that waits', () => {
     expect(err).toContain('swarmctl node activate alpha cancels it');
   });
 
+  test('says what a stalled drain waits for, names the ways on, and gives up after ten minutes', async () => {
+    await world.run('service create --name report --image report --mode replicated-job --detach');
+    await world.putTasks(TaskState.RUNNING);
+    const draining = world.run('node drain alpha');
+    await world.clock.advance(31_000);
+    expect(world.terminal.err).toMatch(/job report has not finished.*node activate alpha.*node drain alpha --now/s);
+    await world.clock.advance(600_000);
+    expect(await draining).toMatchObject({ code: 1, err: expect.stringContaining('gave up waiting: 1 task left') });
+  });
+
   test('ends when somebody takes it back with activate', async () => {
     await world.run('service create --name web --image nginx --detach');
     await world.putTasks(TaskState.RUNNING);
@@ -205,10 +215,10 @@ describe('a drain that waits', () => {
       annotations: { ...node().spec!.annotations!, labels: {} },
     });
     expect(await drained).toMatchObject({ code: 1, err: expect.stringContaining('the drain was cancelled') });
-    await world.run('node drain alpha');
+    await world.run('node drain alpha --now');
     expect(node().spec?.availability).toBe(NodeSpec_Availability.DRAIN);
     await world.run('node activate alpha');
     expect(node().spec).toMatchObject({ availability: NodeSpec_Availability.ACTIVE });
-    expect(await world.run('node drain alpha --timeout 3s')).toMatchObject({ code: 2 });
+    expect(await world.run('node drain alpha --now --timeout 3s')).toMatchObject({ code: 2 });
   });
 });

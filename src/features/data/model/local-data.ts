@@ -75,7 +75,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
         `move both with ${commandLine(argv`swarmctl node drain ${name} --move-data`)}`);
   throw refusal(
     `tasks on ${name} stay with their data in ${listOf([...new Set(volumes)].sort())}: ${move}, ` +
-      `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name}`)}`,
+      `or stop them until the node is active again with ${commandLine(argv`swarmctl node drain ${name} --now`)}`,
   );
 }
 
