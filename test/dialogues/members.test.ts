@@ -1,10 +1,12 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { assert, beforeEach, describe, expect, it } from 'vitest';
 
-import { isDown, serviceNameOf, TaskState, type Task } from '../../src/api/index.js';
+import { containerOfSpec, isDown, serviceNameOf, TaskState, type Task } from '../../src/api/index.js';
 import { randomInt } from '../../src/base/index.js';
+import { checkSentinelMember } from '../../src/features/groups/model/sentinel-members.js';
 import { revisionsOf } from '../../src/features/stacks/model/index.js';
 import { isUp } from '../../src/manager/orchestrator/task.js';
 import { SeededRandom } from '../../src/sim/index.js';
+import { by } from '../../src/store/index.js';
 import { DEPLOY, MEMBER, memberDialogues, members, replicas } from './members.test-helper.js';
 
 const { run, fail, answer, world, running, images, nodes, nodeOf, hasDrained, watch, fewest, findings } =
@@ -232,12 +234,20 @@ describe('mistakes', () => {
     expect(await fail(`node drain ${nodeOf('db3')} --wait`)).toContain('stay with their data');
   });
 
-  it('warns once that the primary of a new Redis group is stopped without a switchover', async () => {
-    expect(await run(...members('db:1'), 'deploy --plan')).not.toContain('switchover');
-    const plan = await run('image redis:7', ...members('redis:7'), 'deploy --plan');
-    expect(plan.match(/without a switchover/g)).toHaveLength(1);
-    await run(DEPLOY);
-    expect(await run('image redis:8', ...members('redis:8'), 'deploy --plan')).not.toContain('switchover');
+  it('refuses a Redis beside Sentinel, unless it is unchanged or catches the stop signal', async () => {
+    const sentinel = 'declare watch redis-sentinel:7';
+    await run('image redis:7', 'image redis:8', 'image redis-sentinel:7', ...members('redis:7'), sentinel);
+    expect(await fail(DEPLOY)).toContain('without a switchover by shop_watch');
+    await run('declare watch web:1', DEPLOY, sentinel, DEPLOY);
+    expect(await fail('service update shop_db1 --image redis:8')).toContain('examples/redis-ha');
+    expect(images()).toEqual(['redis:7', 'redis:7', 'redis:7']);
+    const [member] = world().store.view((tx) => tx.find('service', by.name('shop_db1')));
+    const scripted = structuredClone(member);
+    Object.assign(containerOfSpec(scripted?.spec?.task) ?? {}, {
+      args: ['sh', '-c', 'trap hand_over TERM; redis-server'],
+    });
+    assert(scripted);
+    expect(() => world().store.view((tx) => checkSentinelMember(tx, scripted, member))).not.toThrow();
   });
 
   it('warns of a group of two, and updates it one member at a time', async () => {

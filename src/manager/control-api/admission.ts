@@ -5,6 +5,7 @@ import { asByPerson } from '../../features/automation/model/index.js';
 import { checkVolumeOwners, withEarlierImage, withKeptVolumes } from '../../features/data/model/index.js';
 import { checkOneNodePerVolume, checkSafeDrain, withDataPin } from '../../features/data/model/local-data.js';
 import { withDefaultOptions } from '../../features/encryption/model/cluster-options.js';
+import { checkSentinelMember } from '../../features/groups/model/sentinel-members.js';
 import { checkPreviews, withPreviewMarks } from '../../features/previews/model/admission.js';
 import { checkPreviewSize } from '../../features/previews/model/size.js';
 import { checkHosts } from '../../features/proxy/model/checks.js';
@@ -37,6 +38,7 @@ export function admitService(
   if (!isRollback) {
     checkOneNodePerVolume(tx, spec, before);
     checkOrder(tx, after, before);
+    checkSentinelMember(tx, after, before);
   }
 }
 

@@ -1,15 +1,8 @@
-import { containerOfSpec, hasHealthCheck, nameOf, nodeName, type Service } from '../../../../api/index.js';
+import { hasHealthCheck, nameOf, nodeName, type Service } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
 import { MEMBER_OF_LABEL } from '../../../../specs/labels.js';
-import { fellowMembers, isScaledToZero, memberCount, memberKeyOf, memberOf } from '../../../../specs/members.js';
-import {
-  databaseNamed,
-  dataRecord,
-  isPerSlot,
-  programOf,
-  volumeInSlot,
-  volumePatterns,
-} from '../../../data/model/index.js';
+import { fellowMembers, isScaledToZero, memberCount, memberOf } from '../../../../specs/members.js';
+import { dataRecord, isPerSlot, volumeInSlot, volumePatterns } from '../../../data/model/index.js';
 import { writtenServices, type Change, type Problem } from './change.js';
 import { cutOffMembers, removedMembers } from './member-changes.js';
 
@@ -43,37 +36,11 @@ export function weakGroups(change: Change): readonly Problem[] {
   });
   return [
     ...problems,
-    ...newRedisGroups(change),
     ...membersScaledToZero(change),
     ...returningMembers(change),
     ...cutOffMembers(change),
     ...removedMembers(change),
   ];
-}
-
-/** Warns once, when a group of Redis servers is first declared, that stopping its primary can lose writes. */
-function newRedisGroups(change: Change): readonly Problem[] {
-  const known = new Set(change.before.map(memberKeyOf));
-  const members = writtenServices(change).filter(
-    ({ next }) => memberOf(next) !== undefined && !known.has(memberKeyOf(next)) && runsRedis(next),
-  );
-  return [...Map.groupBy(members, ({ next }) => memberKeyOf(next)).values()].flatMap(([first]) => {
-    if (first === undefined) return [];
-    const text =
-      `updates and drains stop the primary of ${memberOf(first.next)} without a switchover, so Redis or Valkey can lose ` +
-      'acknowledged writes: let the entrypoint catch the stop signal, and hand over first, within stop_grace_period';
-    return { service: first.name, text };
-  });
-}
-
-/** The image counts too, because a member usually starts through a script that looks for the primary. */
-function runsRedis({ spec }: Service): boolean {
-  const container = containerOfSpec(spec?.task);
-  const redis = databaseNamed('Redis or Valkey');
-  if (container === undefined || redis === undefined) return false;
-  const { serves, repository, commandLine } = programOf(container);
-  const isSentinel = /(redis-|valkey-|--)sentinel\b/.test(commandLine);
-  return !isSentinel && (serves === redis || redis.images.test(repository.split('/').at(-1) ?? ''));
 }
 
 /** Warns that a member which is scaled to 0 still counts, unless all others are scaled to 0 too. */
