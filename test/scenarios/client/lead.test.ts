@@ -138,3 +138,16 @@ it('does not wake a paused holder from its sleep', async () => {
   program.pause(10_000);
   await expect(cluster.wait(sleeping)).rejects.toEqual(failure('overtaken', 'timer'));
 });
+
+it.each([1, 2, 3])('passes on within 0.5 s when the holder closes, and then the leader (seed %d)', async (seed) => {
+  const { cluster } = await startSwarm({ seed }, 3);
+  const leader = cluster.leader!;
+  const client = simulatedClient(cluster, leader);
+  await compete(cluster, client).holds(1, 1_000);
+  const follower = cluster.serving.find((one) => one !== leader);
+  const second = compete(cluster, simulatedClient(cluster, follower));
+  await cluster.step(2_500);
+  const stopped = client.close().then(() => leader.stop());
+  await second.holds(1, 500);
+  await cluster.wait(stopped);
+});
