@@ -202,7 +202,7 @@ it('shows ports that are published on one address', async () => {
 });
 
 it('shows where a volume without a record was used while its task cannot be scheduled', async () => {
-  await run('service create --name db --image db:1 --volume pg:/pg', 'advance 5s');
+  await run('service create --name db --image db:1 --volume pg:/pg --label com.swarmkit.data.keep=false', 'advance 5s');
   await run('service update db --constraint node.labels.a==b', 'advance 10s');
   expect(await served.read('GET /volumes', cookie)).toMatchObject([{ id: 'named pg', nodes: ['w1'] }]);
 });
