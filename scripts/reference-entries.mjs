@@ -261,6 +261,7 @@ export const LABELS = {
   ssh: ['node', '`swarmctl node add`', "the machine's ssh address, for the [test of the ports](node-add.md#checks)"],
   hold: ['cluster', '`swarmctl cluster hold`', 'all [automation](automation.md) is paused. The value says since when'],
   plan: ['service', REQUEST, '`true`: [show what the request would do](swarmctl.md#plan-a-change), and change nothing'],
+  lose: ['service', REQUEST, 'accept these [losses](deployments.md#losses)'],
   'cron.run': ['service', REQUEST, '`now`: start a run of this cron job'],
   'stack.rollback': ['service', REQUEST, 'roll its stack back to this revision'],
   auto: ['service', MANAGERS, 'why a manager changed or created it'],

@@ -27,7 +27,12 @@ type Fields<T> = Readonly<Record<keyof T, keyof typeof KINDS>>;
 const SIGNAL: Fields<calls.SignalOptions> = { signal: 'an AbortSignal' };
 const LEAD: Fields<calls.LeadOptions> = { ...SIGNAL, ttlMs: 'a whole number from 1000 to 3600000' };
 const FOLLOW: Fields<types.FollowOptions> = { ...SIGNAL, onProgress: 'a function', timeoutMs: 'a number of 0 or more' };
-const CHANGE: Fields<types.ChangeOptions> = { ...FOLLOW, confirm: 'a function', detach: 'true or false' };
+const CHANGE: Fields<types.ChangeOptions> = {
+  ...FOLLOW,
+  confirm: 'a function',
+  lose: 'a list of strings',
+  detach: 'true or false',
+};
 const FILTER: Fields<calls.Filter> = { name: 'a text', namePrefix: 'a text', labels: 'an object of strings' };
 
 const FIELDS: {

@@ -3,7 +3,6 @@ import { oneLine, printable, type Clock } from '../base/index.js';
 import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
 import { openToolchain } from '../features/compose/client/toolchain.js';
 import { Connection } from '../features/connection.js';
-import { readLeftDatabaseNotes } from '../features/data/client/left-databases.js';
 import {
   examineFailure,
   followDeployment,
@@ -85,7 +84,10 @@ export class StackCalls {
       checkOptions('options', options);
       checkOptions('source', source);
       let plan: Plan | undefined;
-      const review: Review = async (planned, messages, view) => void (plan = planOf(planned, messages, view));
+      const review: Review = async (planned, messages, view) => {
+        plan = planOf(planned, messages, view);
+        return [];
+      };
       await this.#translate(source, review);
       return plan as Plan;
     });
@@ -189,13 +191,13 @@ export class StackCalls {
     const declared = create(DeclaredStackSchema, { items: [...items], prune });
     const planned = await planDeployment(connection, { stack, declared, claims: {} }, machine.files.random);
     const { plan, warnings } = await withHeldPorts(connection, planned.plan, items);
-    await review(plan, [...messages, ...warnings], {}, isFirst);
-    return { planned };
+    return { planned, lose: await review(plan, [...messages, ...warnings], {}, isFirst) };
   }
 
-  async #agree(plan: Plan, { confirm = () => true }: ChangeOptions): Promise<void> {
+  async #agree(plan: Plan, { confirm = () => true, lose = [] }: ChangeOptions): Promise<readonly string[]> {
     for (const warning of plan.warnings) await this.#writer.note(printable(warning));
     if (!(await confirm(plan))) throw new ClientError('declined', 'the plan was declined, so no service was changed');
+    return lose;
   }
 
   async #follow(following: Following, { onProgress, detach = false }: ChangeOptions): Promise<Deployment> {
@@ -212,8 +214,7 @@ export class StackCalls {
       throw clientErrorOf(error, seen);
     });
     const conflicts = await conflictNotes(connection, seen.stack);
-    for (const notice of [...conflicts, ...(await readLeftDatabaseNotes(connection, seen))])
-      await this.#writer.note(oneLine(noticeLine(notice)));
+    for (const notice of conflicts) await this.#writer.note(oneLine(noticeLine(notice)));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
     const { failedTasks } = await examineFailure(connection, ended);

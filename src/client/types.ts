@@ -72,6 +72,8 @@ export interface FollowOptions extends SignalOptions {
 export interface ChangeOptions extends FollowOptions {
   /** Decides about the plan. If the stack changes before the swarm accepts it, it gets the new plan too. */
   readonly confirm?: (plan: Plan) => boolean | Promise<boolean>;
+  /** The losses to accept, each as the `NAME@ID` that a refusal has named. */
+  readonly lose?: readonly string[];
   /** Returns as soon as the swarm has accepted the deployment. */
   readonly detach?: boolean;
 }

@@ -12,6 +12,7 @@ import { checkServiceChange } from '../features/deployments/client/service-check
 import { specChanges } from '../features/explain/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
+import { loseFlag, lossIds } from '../specs/losses.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planTest, startTest } from './backups.js';
 import { planRun, startRun } from './cron-jobs.js';
@@ -81,16 +82,24 @@ export async function planAction(action: Action, context: ActionContext): Promis
   return 'service' in action ? planService(action, context) : planNode(action, context);
 }
 
-/** Performs a planned action, unless the object has changed since then. */
-export async function perform(action: Action, version: string, context: ActionContext): Promise<void> {
-  await context.manager.unmasked((manager) => change(action, version, { ...context, manager }));
+/**
+ * Performs a planned action, unless the object has changed since then.
+ * @param lose the ids of the losses that the user has accepted.
+ */
+export async function perform(
+  action: Action,
+  version: string,
+  context: ActionContext,
+  lose: string[] = [],
+): Promise<void> {
+  await context.manager.unmasked((manager) => change(action, version, { ...context, manager }, lose));
 }
 
-async function change(action: Action, version: string, context: ActionContext<Manager>): Promise<void> {
+async function change(action: Action, version: string, context: ActionContext<Manager>, lose: string[]): Promise<void> {
   if (action.kind === 'test-backup') return startTest(action, context);
   if (isStopAction(action)) return performStop(action, version, context);
   if (action.kind === 'run') return startRun(action, version, context);
-  if (action.kind === 'rollback-stack') return rollStackBack(action, version, context);
+  if (action.kind === 'rollback-stack') return rollStackBack(action, version, context, lose);
   const { control } = context.manager;
   const call = callOf(context);
   if (action.kind === 'rebalance') {
@@ -103,7 +112,10 @@ async function change(action: Action, version: string, context: ActionContext<Ma
     const spec = changedSpec(action, service);
     const rollback =
       action.kind === 'rollback' ? UpdateServiceRequest_Rollback.PREVIOUS : UpdateServiceRequest_Rollback.NONE;
-    await control.updateService({ serviceId: service.id, serviceVersion: service.meta?.version, spec, rollback }, call);
+    await control.updateService(
+      { serviceId: service.id, serviceVersion: service.meta?.version, spec, rollback, lose },
+      call,
+    );
     return;
   }
   const node = await nodeOf(action, context);
@@ -115,15 +127,16 @@ async function change(action: Action, version: string, context: ActionContext<Ma
 
 async function planService(action: ServiceAction, context: ActionContext): Promise<Plan> {
   const rollback = action.kind === 'rollback';
-  const { service, fields, doubts, plan } = await context.manager.unmasked(async (manager) => {
+  const { service, fields, doubts, plan, ids } = await context.manager.unmasked(async (manager) => {
     const real = await serviceOf(action, { ...context, manager });
     const request = { serviceId: real.id, spec: changedSpec(action, real), rollback };
     const { networks } = rollback ? await manager.control.listNetworks({}, callOf(context)) : { networks: [] };
     const networkName = (id: string) => networks.find((network) => network.id === id)?.spec?.annotations?.name;
-    const { obstacles, risks } = await checkServiceChange({ ...manager, call: callOf(context) }, request);
+    const { obstacles, risks, losses = [] } = await checkServiceChange({ ...manager, call: callOf(context) }, request);
     if (obstacles.length > 0) throw refusal(obstacles.join('. '));
     return {
       service: real,
+      ids: lossIds(losses),
       fields: rollback ? specChanges(real.spec, real.previousSpec, { networkName }).map(changeStep) : [],
       doubts: [...risks, ...(rollback ? await rollbackDoubts(real, { ...context, manager }) : [])],
       plan: await manager.explain.planService(request, callOf(context)).catch(unlessUnknown),
@@ -134,7 +147,8 @@ async function planService(action: ServiceAction, context: ActionContext): Promi
   if (plan !== undefined) {
     return {
       ...base,
-      command: ourCommand(action, name, context),
+      command: ourCommand(action, name, context) + loseFlag(ids),
+      ...(ids.length > 0 && { losses: ids }),
       steps: planSteps(plan, name, fields),
       warnings: doubts,
     };

@@ -3,6 +3,7 @@ import type { HttpResponse } from '../engine-api/index.js';
 import { dismiss, readFindings } from '../features/findings/manager/index.js';
 import { checkPaths } from '../features/paths/manager/index.js';
 import { granted } from '../features/users/model/index.js';
+import { parseLossIds } from '../specs/losses.js';
 import type { ActionContext } from './action-context.js';
 import { ACTION_TARGETS, parseAction, perform, planAction } from './actions.js';
 import { snapshotRows } from './backups.js';
@@ -162,12 +163,13 @@ async function plan(asked: Asked): Promise<HttpResponse> {
 }
 
 async function act(asked: Asked): Promise<HttpResponse> {
-  const body = (await bodyOf(asked.request)) as { readonly action?: unknown; readonly version?: unknown };
+  const body = (await bodyOf(asked.request)) as Partial<Readonly<Record<'action' | 'version' | 'lose', unknown>>>;
   const action = parseAction(body.action);
-  const { version } = body;
+  const { version, lose = '' } = body;
+  if (typeof lose !== 'string') throw invalid('lose: must be the ids of losses, with commas between them');
   if (typeof version !== 'string') throw invalid('version: must be that of the plan');
   await audited(asked, action.kind, targetOf(action), async () =>
-    perform(action, version, await contextOf(asked, action)),
+    perform(action, version, await contextOf(asked, action), parseLossIds(lose)),
   );
   asked.log.info({ module: 'dashboard', by: asked.session.name, ...action }, 'changed from the dashboard');
   return { status: 204 };

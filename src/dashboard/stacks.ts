@@ -6,6 +6,7 @@ import { currentRevision, readStack, readStacks } from '../features/deployments/
 import { orderOf, planRollback, type PlannedRollback } from '../features/deployments/client/index.js';
 import { readPreviews } from '../features/previews/client/previews.js';
 import { deployedBy, isFinished, servicesIn } from '../features/stacks/model/index.js';
+import { loseFlag, lossIds } from '../specs/losses.js';
 import { stoppedExcept } from '../specs/stops.js';
 import { sameProgram } from '../specs/task-dirty.js';
 import { changedMeanwhile, needOurLeader, type ActionContext } from './action-context.js';
@@ -53,7 +54,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
   const { stack: name, revision, prune = false } = action;
   await needOurLeader(context, 'roll stacks back');
   return context.manager.unmasked(async (manager) => {
-    const { stack, target, changes, basis, risks, obstacle } = await planned(action, { ...context, manager });
+    const { stack, target, changes, basis, risks, losses, obstacle } = await planned(action, { ...context, manager });
     if (obstacle !== '') throw refusal(obstacle);
     const { changed, created, kept } = changes;
     const steps = [
@@ -64,11 +65,12 @@ export async function planStackRollback(action: Rollback, context: ActionContext
     ];
     const doubt =
       target.state === 'failed' ? 'has failed' : target.hasRun ? 'has run only briefly' : 'has never run completely';
+    const ids = lossIds(losses);
     const running = stack.deployments.filter((one) => !isFinished(one));
     return {
       title: `Roll ${name} back to revision ${revision}`,
       command: withSocket(
-        `swarmctl stack rollback ${shellWord(name)} --to ${revision}${prune ? ' --prune' : ''}`,
+        `swarmctl stack rollback ${shellWord(name)} --to ${revision}${prune ? ' --prune' : ''}${loseFlag(ids)}`,
         context.socket,
       ),
       steps: steps.length === 0 ? ['nothing would change'] : shortened(steps, STEPS_MAX),
@@ -77,18 +79,24 @@ export async function planStackRollback(action: Rollback, context: ActionContext
         ...(target.state === 'good' ? [] : [`revision ${revision} ${doubt}`]),
         ...running.map((one) => `this takes over from the deployment by ${deployedBy(one) || 'somebody'}`),
       ],
+      ...(ids.length > 0 && { losses: ids }),
       version: basis,
     };
   });
 }
 
-export async function rollStackBack(action: Rollback, version: string, context: ActionContext<Manager>): Promise<void> {
+export async function rollStackBack(
+  action: Rollback,
+  version: string,
+  context: ActionContext<Manager>,
+  lose: string[],
+): Promise<void> {
   // To the leader, an empty basis means that any state will do.
   if (version === '') throw changedMeanwhile();
   const { actor, nowMs } = context;
   const id = createHash('sha256').update(`${actor.name} ${nowMs} ${version}`).digest('hex');
   const order = orderOf(id, `${actor.name.slice(0, ACTOR_LENGTH_MAX)} (dashboard)`);
-  const outcome = await (await planned(action, context)).send(order, version);
+  const outcome = await (await planned(action, context)).send({ ...order, lose }, version);
   if (outcome.case === 'outdated') throw changedMeanwhile();
 }
 

@@ -63,6 +63,7 @@ const ASSEMBLERS = [
   'src/manager/index.ts',
   'src/manager/leader-parts.ts',
   'src/manager/leader-proxy/served-services.ts',
+  'src/manager/loss-gate.ts',
   'src/manager/manager-operator.ts',
   'src/manager/manager-services.ts',
   'src/manager/manager.ts',

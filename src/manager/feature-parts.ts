@@ -70,6 +70,7 @@ import type { MemoryStore } from '../store/index.js';
 import type { AgentRequests } from './agent-requests/index.js';
 import { Automation } from './automation.js';
 import type { LeaderConnection } from './leader-proxy/index.js';
+import { createLossGate } from './loss-gate.js';
 import type { Reading } from './metrics/index.js';
 import { createPlanning } from './planning.js';
 import { rehearse } from './rehearsal.js';
@@ -294,6 +295,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     automation,
     planning,
     existingVolumes: data.existingVolumes,
+    gate: createLossGate(planning.explain, data),
     usage,
     paths,
     ports,

@@ -151,7 +151,7 @@ function certificateDeps({ crypto, https, security }: ServicesDeps) {
 function createControl(
   deps: ServicesDeps,
   allocator: Allocator,
-  { planning, automation, existingVolumes }: Features,
+  { planning, automation, existingVolumes, gate }: Features,
 ): BoundService {
   const { store, clock, random, log, security, group, checkTemplate } = deps;
   const desiredRoot = new DesiredRoot({ clock, random, log, ...certificateDeps(deps) });
@@ -171,6 +171,7 @@ function createControl(
     checkTemplate,
     plan: (change, signal) => planning.explain.planText(change, signal),
     recordExistingVolumes: (change, signal) => existingVolumes.record(change, signal),
+    gate,
     automation,
     addressUsage: (networkId) => allocator.usageOf(networkId),
     ...secretDriversOf(deps),

@@ -79,3 +79,6 @@ export function movedFrom(task: Task): string | undefined {
 export function followsData(task: Task): boolean {
   return task.annotations?.labels[MOVE_REASON_LABEL] === 'data';
 }
+
+/** Names the losses that a change may have, for clients that have no field for them. A service does not keep it. */
+export const LOSE_LABEL = 'com.swarmkit.lose';

@@ -31,7 +31,7 @@ afterEach(() => dialogue.stop());
 async function run(commands: string): Promise<void> {
   for (const command of commands.split('; ')) {
     const text = command.replace(/^(\w+)=/, 'service update $1 --image ').replace(/^\d/, 'advance $&');
-    expect(await dialogue.answer(text)).not.toMatch(/swarmctl: (?!warning: no node can take)/);
+    expect(await dialogue.answer(text)).not.toContain('swarmctl: ');
   }
 }
 
@@ -113,7 +113,7 @@ describe('a revision', () => {
   });
 
   it('is not good while a task cannot be scheduled', async () => {
-    await run('service update api --constraint node.labels.none==1; 1m');
+    await run('service update api --constraint node.labels.none==1 --lose PRINTED; 1m');
     expect(states()).toBe('good new');
   });
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { containerOfSpec, Data, nameOf, type Service } from '../../src/api/index.js';
 import { NEVER } from '../../src/base/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
-import { databasesLeftBy, dataFindings } from '../../src/features/data/manager/index.js';
+import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecord, dataRecords, putDataRecord, VolumeUsers } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
@@ -29,7 +29,6 @@ async function run(...commands: readonly string[]): Promise<void> {
 
 const declareDb = (volume: string, more = ''): string =>
   `declare db postgres:17 volume=${volume}:${PATH} ${STAY}${more}`;
-const lineAboveResult = async (command: string) => /^(.*)\nshop is deployed/m.exec(await dialogue.answer(command))?.[1];
 const findings = () =>
   dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
 const codes = () => findings().map(({ code }) => code);
@@ -110,18 +109,23 @@ it('knows a database that has not restarted since the upgrade', async () => {
   await run(declareDb('pg'), 'deploy');
   await underEarlierLeader(() => undefined);
   await run(declareDb('pgdata'));
-  expect(await lineAboveResult('deploy')).toContain('warning: shop_db has left its database in volume pg on w1');
+  expect(await dialogue.answer('deploy')).toContain('--lose pg@');
+  await run('deploy --lose PRINTED');
+  expect(findings()).toMatchObject([{ what: 'shop_db has left its database in volume pg on w1' }]);
 });
 
-it('says nothing of a volume that never had a task, or has no database', async () => {
+it('needs no consent for a volume that never had a task, and notes none that has no database', async () => {
   await run('data assign pg --node w1 --yes', declareDb('pg', ' replicas=0'), `declare web web:1 volume=up ${STAY}`);
   await run('deploy', declareDb('pgdata'), `declare web web:1 volume=up2 ${STAY}`);
-  expect(await lineAboveResult('deploy')).toMatch(/^(?!warning|note)/);
+  expect((await dialogue.answer('deploy')).match(/\w+(?=@)/g)).toEqual(['up']);
+  await run('deploy --lose PRINTED');
   expect(findings()).toEqual([]);
 });
 
 it('does not take a service that was beside the server for its successor', async () => {
-  await run(declareDb('pg'), `declare archiver walg:1 volume=pg:${PATH}`, 'deploy', declareDb('pgdata'), 'deploy');
+  await run(declareDb('pg'), `declare archiver walg:1 volume=pg:${PATH}`, 'deploy', declareDb('pgdata'));
+  expect(await dialogue.answer('deploy')).toContain('--lose pg@');
+  await run('deploy --lose PRINTED');
   expect(codes()).toEqual(['data-left']);
 });
 
@@ -137,33 +141,32 @@ it('follows a server that is told its new path, and not one that looks into anot
   await run('service rm db', `service create --name db --image postgres:17 --volume pg:/pg --env PGDATA=/pg`);
   await run('advance 10s');
   expect(findings()).toEqual([]);
-  expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain(
-    'it now uses /new/ of the volume, not /. To go back, run swarmctl service rollback db',
-  );
+  expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain('--lose pg@');
+  await run('service update db --env PGDATA=/pg/new --lose PRINTED');
+  expect(findings()).toMatchObject([{ why: 'it now uses /new/ of the volume, not /' }]);
 });
 
 it('forgets only the left database of a volume that its service still needs', async () => {
-  await run(declareDb('pg'), 'deploy', `declare db postgres:18 volume=pg:/var/lib/postgresql ${STAY}`, 'deploy');
+  await run(
+    declareDb('pg'),
+    'deploy',
+    `declare db postgres:18 volume=pg:/var/lib/postgresql ${STAY}`,
+    'deploy --lose PRINTED',
+  );
   expect(codes()).toEqual(['data-left']);
   await run('data forget pg', 'advance 1m');
   expect([findings(), ownerOf('pg')]).toEqual([[], 'shop']);
   expect(await dialogue.answer('data forget pg')).toContain('service shop_db stays with volume pg');
 });
 
-it('only notes the volume whose restored backup has taken its place', async () => {
+it('names the volume whose restored backup has taken its place', async () => {
   await run(declareDb('pg'), 'deploy', declareDb('pg2'));
   const restored = { volumes: ['pg2'], nodeId: 'w1', restoredFrom: 'pg' };
   const assigning = createClient(Data, dialogue.world.channel()).assignData(restored, { signal: NEVER });
   await run('advance 5s');
   await assigning;
-  expect(await lineAboveResult('deploy')).toMatch(/^note: volume pg on w1 keeps .* restored pg2.* data forget pg$/);
-  expect(findings()).toMatchObject([{ code: 'data-left', severity: 'note' }]);
-});
-
-it('tells the docker command of a left database before the store of its manager has the change', async () => {
-  await run(declareDb('pg'), 'deploy');
-  const left = dialogue.world.store.view((tx) => databasesLeftBy(tx, withSource(service('shop_db'), 'pgdata')));
-  expect(left).toMatchObject([{ service: 'shop_db', text: expect.stringContaining('it now uses pgdata') }]);
+  await run('deploy --lose PRINTED');
+  expect(findings()).toMatchObject([{ code: 'data-left', why: expect.stringContaining('the restored pg2') }]);
 });
 
 it('finds the users of a volume by its name, and by a pattern with a slot', async () => {

@@ -13,6 +13,7 @@ import {
   type StackItem,
 } from '../../src/api/index.js';
 import { swarmctlProgram } from '../../src/cli/swarmctl/commands.js';
+import { loseOption, nameLosses } from '../../src/cli/swarmctl/losses.js';
 import type { Program, World } from '../../src/cli/swarmctl/program.js';
 import { WAIT_OPTIONS } from '../../src/cli/swarmctl/service/options.js';
 import type { DeployFlags } from '../../src/cli/swarmctl/stack/deploy.js';
@@ -21,8 +22,10 @@ import { showPlan } from '../../src/cli/swarmctl/stack/show-plan.js';
 import { submitAgreed } from '../../src/cli/swarmctl/stack/submit.js';
 import { planDeployment } from '../../src/features/deployments/client/index.js';
 import { newOrder } from '../../src/features/deployments/client/submit.js';
+import { lossesOfPlan } from '../../src/features/deployments/manager/index.js';
 import { VERSIONS_LABEL } from '../../src/features/secret-versions/model/labels.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
+import { lossIds } from '../../src/specs/losses.js';
 
 /** The file of a stack, initially that of `shop`. A dialogue has no docker command, so it writes the specs itself. */
 export class DialogueStack {
@@ -51,12 +54,23 @@ export class DialogueStack {
   /** swarmctl with the command `deploy`, which continues where `stack deploy` has read its project. */
   program(world: World): Program {
     const program = swarmctlProgram(world);
-    const options = [...WAIT_OPTIONS(), new Option('--prune'), new Option('--replace-running'), new Option('--plan')];
+    const options = [
+      ...WAIT_OPTIONS(),
+      new Option('--prune'),
+      new Option('--replace-running'),
+      new Option('--plan'),
+      loseOption(),
+    ];
     program.command<DeployFlags>({ usage: 'deploy', description: '', options }, async (session, _args, flags) => {
       const declared = create(DeclaredStackSchema, { items: [...this.#items.values()], prune: flags.prune === true });
       const plan = () => planDeployment(session, { stack: this.name, declared, claims: {} }, world.files.random);
       if (flags.plan === true) return showPlan(session, this.name, (await plan()).plan);
-      const agree = async () => ({ planned: await plan() });
+      const agree = async () => {
+        const planned = await plan();
+        const losses = lossesOfPlan(planned.plan);
+        if (lossIds(losses).length > 0) await session.report.warnOfLosses(losses);
+        return { planned, lose: await nameLosses(session, losses, flags) };
+      };
       const sent = await submitAgreed(session, {
         stack: this.name,
         order: await newOrder(session, world),

@@ -8,6 +8,7 @@ import {
   type Resources,
   type Task,
 } from '../../src/api/index.js';
+import { acceptingLosses } from '../../src/cli/swarmctl/losses.test-helper.js';
 import { UNWRAPPED } from '../../src/cli/swarmctl/terminal.test-helper.js';
 import type { Terminal } from '../../src/cli/swarmctl/terminal.js';
 import { parseMilliseconds } from '../../src/cli/swarmctl/values/duration.js';
@@ -154,33 +155,44 @@ export class ServiceDialogue {
     const given = WAITING.test(text) && !text.includes('--timeout') ? `${text} --detach` : text.replace(/ &$/, '');
     const args = wordsOf(given).map((word) => this.#trace.tasks.get(word.includes('#') ? word : '')?.id ?? word);
     let isOver = false;
-    const running = this.#stack
-      .program({
-        version: '',
-        environment: UNWRAPPED,
-        terminal: { ...this.#terminal, isInputTyped: this.typed !== undefined },
-        clock,
-        signal: this.#interruption.signal,
-        files: {
-          disk: new SimDisk(),
-          random: this.#random,
-          crypto: SIM_BACKUP_CRYPTO,
-          cost: { log2N: 1, r: 1, p: 1 },
-          absolute: (path) => path,
-        },
-        web: { openDashboard: () => Promise.reject(new Error('there is no browser here')) },
-        openDocker: () => Promise.reject(new Error('there is no docker command here')),
-        openEngine: () => {
-          throw new Error('there is no engine here');
-        },
-        docker: () => Promise.reject(new Error('there is no docker command here')),
-        dial: () => this.#cluster.channel(),
-        dialContext: () => Promise.reject(new Error('there is no docker command here')),
-        describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
-        socketProblem: async () => undefined,
-      })
-      .run(DETAILED.test(text) ? ['--verbose', ...args] : args)
-      .finally(() => (isOver = true));
+    let said = '';
+    const writeError: Terminal['writeError'] = (data) => {
+      said += String(data);
+      return this.#terminal.writeError(data);
+    };
+    const attempt = (words: readonly string[]) => {
+      // The answer shows only the attempt that has named its losses.
+      if (said !== '') this.#trace.take();
+      return this.#stack
+        .program({
+          version: '',
+          environment: UNWRAPPED,
+          terminal: { ...this.#terminal, writeError, isInputTyped: this.typed !== undefined },
+          clock,
+          signal: this.#interruption.signal,
+          files: {
+            disk: new SimDisk(),
+            random: this.#random,
+            crypto: SIM_BACKUP_CRYPTO,
+            cost: { log2N: 1, r: 1, p: 1 },
+            absolute: (path) => path,
+          },
+          web: { openDashboard: () => Promise.reject(new Error('there is no browser here')) },
+          openDocker: () => Promise.reject(new Error('there is no docker command here')),
+          openEngine: () => {
+            throw new Error('there is no engine here');
+          },
+          docker: () => Promise.reject(new Error('there is no docker command here')),
+          dial: () => this.#cluster.channel(),
+          dialContext: () => Promise.reject(new Error('there is no docker command here')),
+          describeClient: async () => ({ account: 'ann@laptop', commit: '' }),
+          socketProblem: async () => undefined,
+        })
+        .run(DETAILED.test(text) ? ['--verbose', ...words] : words);
+    };
+    const running = acceptingLosses(args, attempt, (code) => (code === 0 ? undefined : said)).finally(
+      () => (isOver = true),
+    );
     if (text.endsWith(' &')) return;
     await clock.runUntil(() => isOver, COMMAND_MS_MAX);
     await running;

@@ -43,6 +43,7 @@ function withoutAges(text: string): string {
     .replaceAll(/Since +Content/g, 'Since Content')
     .replaceAll(/(just now|\d+ \w+ ago) +outdated/g, 'some time ago outdated')
     .replaceAll(/swarmkit-old-[\d-]+/g, 'swarmkit-old-TIME')
+    .replaceAll(/@[\da-f]{6}\b/g, '@ID')
     .replaceAll(/lasted \d\.\ds/g, 'lasted some seconds');
 }
 

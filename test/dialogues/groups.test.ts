@@ -101,7 +101,7 @@ it('follows a new constraint of one member, as the plan says, and is not rebalan
 
 it('stays and restarts its tasks while no node suits all members', async () => {
   const home = await deployThree();
-  await run('service update shop_b --constraint node.hostname==nowhere', 'fail shop_a.1', 'advance 30s');
+  await run('service update shop_b --constraint node.hostname==nowhere --lose PRINTED', 'fail shop_a.1', 'advance 30s');
   expect(onlyNode(3)).toBe(home);
 });
 

@@ -81,6 +81,8 @@ describe('data prune', () => {
     expect(await dialogue.answer('data prune')).toMatch(/delete pg on w1 \(outdated.*confirm with --yes/s);
     expect(namesOn('w1')).toEqual(['pg', 'notes']);
     await run('data prune --node w2 --yes');
+    expect(namesOn('w2')).toEqual(['pg', ASIDE]);
+    await run(`data prune ${ASIDE} --yes`);
     expect([namesOn('w1'), namesOn('w2')]).toEqual([['pg', 'notes'], ['pg']]);
     expect(await dialogue.answer('data prune --yes')).toContain('deleted pg on w1');
     expect([namesOn('w1'), namesOn('w2')]).toEqual([['notes'], ['pg']]);
@@ -115,15 +117,12 @@ describe('data prune', () => {
     expect(await dialogue.answer('data prune --yes')).not.toContain('warning');
   });
 
-  it('spares files that were set aside for seven days, and then warns before it deletes them', async () => {
-    const nameAt = (hours: number) => asideName('web', dialogue.world.clock.nowMs() - hours * HOUR_MS);
-    const [young, old] = [nameAt(167), nameAt(169)];
-    for (const name of [young, old]) put('w2', name, oldCopyLabels('a log', ''));
-    const said = await dialogue.answer('data prune --node w2 --yes');
-    expect(said).toMatch(
-      new RegExp(`keep ${young} on w2 until .*warning: ${old} on w2 has a log.*deleted ${old}`, 's'),
-    );
-    expect(namesOn('w2')).toEqual(['pg', young]);
+  it('spares files that were set aside however old they are, until the user names them', async () => {
+    const old = asideName('web', dialogue.world.clock.nowMs() - 9_000 * HOUR_MS);
+    put('w2', old, oldCopyLabels('a log', ''));
+    expect(await dialogue.answer('data prune --node w2 --yes')).toContain(`keep ${old} on w2: it has a log`);
+    expect(await dialogue.answer(`data prune ${old} --yes`)).toMatch(/warning: .* has a log.*deleted web/s);
+    expect(namesOn('w2')).toEqual(['pg']);
   });
 
   it('lists files that were set aside again when no service mounts them any more', async () => {

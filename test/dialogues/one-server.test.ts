@@ -249,7 +249,7 @@ describe('a deployment', () => {
     await run('declare web web:1', 'deploy', 'image web:2 missing', 'declare web web:2', `declare db redis:7 ${STAY}`);
     await dialogue.answer('deploy');
     await run('declare db redis:7');
-    expect(await dialogue.answer('deploy')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
+    expect(await dialogue.answer('deploy --lose PRINTED')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
   });
 
   it('of the first server is not refused because a second one waits', async () => {

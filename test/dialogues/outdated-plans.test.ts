@@ -68,8 +68,8 @@ describe.each(Object.entries(WAYS))('the plan of a %s', (_name, way) => {
 
   it("holds through the swarm's own work, and through changes of other stacks", async () => {
     await run('declare cron cron:1 once replicas=0 com.swarmkit.cron=@hourly; image cron:1 ends=1s');
-    await run('declare db db:1 volume=pg on=w2 com.swarmkit.data=stay; declare web web:3 key=one; deploy --detach');
-    const pin = () => pinOf(services().find((one) => nameOf(one) === 'shop_db')?.spec?.task);
+    await run('declare kv kv:1 volume=kv on=w2 com.swarmkit.data=stay; declare web web:3 key=one; deploy --detach');
+    const pin = () => pinOf(services().find((one) => nameOf(one) === 'shop_kv')?.spec?.task);
     const [basis, count] = [await plan(), services().length];
     expect(pin()).toBe('');
     await run('nodes w2; advance 61m; change-leader; advance 10s; fail shop_web.1; advance 10s');
@@ -104,7 +104,7 @@ it('plans again for a deployment that has waited while another took its turn', a
 });
 
 it('shows a rollback again and asks again, for the revision that it chose first', async () => {
-  await run('declare db db:1 volume=pg; deploy; advance 1m; declare db db:1 volume=pg2; deploy; advance 1m');
+  await run('declare db db:1 com.swarmkit.member-of=db; deploy; advance 1m; declare db db:1; deploy; advance 1m');
   const answers = [Promise.withResolvers<string>(), Promise.withResolvers<string>()];
   const unasked = [...answers];
   dialogue.typed = () => unasked.shift()?.promise ?? '';

@@ -1,10 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { Deployments } from '../../src/api/index.js';
-import { NEVER } from '../../src/base/index.js';
+import { errorText, NEVER } from '../../src/base/index.js';
+import { printedIds } from '../../src/cli/swarmctl/losses.test-helper.js';
 import { stackFindings } from '../../src/features/deployments/manager/index.js';
 import { localVolumeSources } from '../../src/features/data/model/index.js';
 import { createClient } from '../../src/rpc/index.js';
+import { parseLossIds } from '../../src/specs/losses.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
@@ -27,12 +29,12 @@ afterEach(() => dialogue.stop());
 async function deploy(image: string, volume: string, more = ''): Promise<void> {
   const labels = 'com.swarmkit.data=stay com.swarmkit.stack.on-failure=rollback';
   await dialogue.answer(`declare db ${image} volume=${volume} ${labels} ${more}`.trim());
-  await dialogue.answer('deploy');
+  await dialogue.answer('deploy --lose PRINTED');
 }
 
-function rollBackUnchecked() {
+function rollBackUnchecked(lose: string[] = []) {
   const { world } = dialogue;
-  const request = { stack: 'shop', revision: 1, order: { id: 'back' } };
+  const request = { stack: 'shop', revision: 1, order: { id: 'back', lose } };
   return world.wait(createClient(Deployments, world.channel()).rollbackStack(request, { signal: NEVER }));
 }
 
@@ -42,14 +44,30 @@ const mounted = () =>
   dialogue.world.store.view((tx) => localVolumeSources(tx.find('service', by.name('shop_db'))[0]?.spec?.task));
 
 it.each([
-  ['n', '', 'pg2'],
-  ['y', '', 'pg'],
-  ['n', ' --yes', 'pg'],
-])('asks at a terminal before a rollback to another volume: %s%s', async (typed, flag, volume) => {
+  ['without a terminal', [], '', 'pg2'],
+  ['with --yes', ['pg2', 'y'], ' --yes', 'pg2'],
+  ['with the answer yes', ['y', 'y'], '', 'pg2'],
+  ['with the name of the volume', ['pg2', 'y'], '', 'pg'],
+  ['with its id', [], ' --lose PRINTED', 'pg'],
+])('a rollback to another volume, %s', async (_, answers, flag, volume) => {
   await deploy('db:1', 'pg2');
-  dialogue.typed = typed;
-  expect(await dialogue.answer(`stack rollback shop${flag}`)).toContain('changes from volume pg2 to pg');
+  const typed = [...answers];
+  if (typed.length > 0) dialogue.typed = () => typed.shift() ?? '';
+  expect(await dialogue.answer(`stack rollback shop${flag}`)).toContain(SWITCH);
   expect(mounted()).toEqual([volume]);
+});
+
+it('takes an id only once, although rollbacks bring the same specs back', async () => {
+  await deploy('db:1', 'pg2');
+  const ids = new Set<string | undefined>();
+  for (const volume of ['pg', 'pg2', 'pg', 'pg2']) {
+    const id = printedIds(await dialogue.answer(`service rollback shop_db --lose ${[...ids].join() || 'none'}`));
+    expect([id, ids.has(id)]).toEqual([expect.stringContaining('@'), false]);
+    ids.add(id);
+    await dialogue.answer(`service rollback shop_db --lose ${id}`);
+    await dialogue.answer('advance 20s');
+    expect(mounted()).toEqual([volume]);
+  }
 });
 
 it('does not call a restored volume empty', async () => {
@@ -73,11 +91,11 @@ it('does not ask before a rollback that keeps the volumes', async () => {
   expect(await dialogue.answer('stack rollback shop')).toContain('shop is rolled back');
 });
 
-it('goes back by itself to the volume that was in use before the failed deployment', async () => {
+it('goes back by itself to the earlier image, and keeps the volume to which the failed one may have written', async () => {
   await deploy('db:bad', 'pg2');
   await dialogue.answer('advance 1m');
-  expect(mounted()).toEqual(['pg']);
-  expect(findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringContaining(SWITCH) }]);
+  expect([mounted(), await dialogue.answer('images')]).toEqual([['pg2'], expect.stringContaining('db:1')]);
+  expect(findings()).toMatchObject([{ code: 'stack-went-back' }]);
 });
 
 it('does not go back by itself to a volume that an earlier deployment has left', async () => {
@@ -86,6 +104,13 @@ it('does not go back by itself to a volume that an earlier deployment has left',
   await deploy('db:bad', 'pg2');
   await dialogue.answer('advance 1m');
   expect(mounted()).toEqual(['pg2']);
+});
+
+it('pauses an update that asks for a rollback, if its tasks may have written to another volume', async () => {
+  await dialogue.answer('service create --name kv --image kv:1 --volume kv:/kv --update-on-failure rollback');
+  await dialogue.answer('advance 10s');
+  await dialogue.answer('service update kv --image db:bad --volume kv2:/kv --lose PRINTED');
+  expect(await dialogue.answer('advance 20s')).toContain('update paused');
 });
 
 describe('a revision whose volume was on a node that is removed', () => {
@@ -99,7 +124,7 @@ describe('a revision whose volume was on a node that is removed', () => {
 
   it('is refused by label', async () => {
     await leaveFirstNode();
-    expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toMatch(REFUSAL);
+    expect(await dialogue.answer(`service update shop_db ${LABEL} --lose PRINTED`)).toMatch(REFUSAL);
     expect(mounted()).toEqual(['pg2']);
   });
 
@@ -109,7 +134,7 @@ describe('a revision whose volume was on a node that is removed', () => {
     expect(mounted()).toEqual(['pg2']);
   });
 
-  it('is not chosen by the automatic rollback, and a finding says why', async () => {
+  it('leaves the service on its volume in an automatic rollback', async () => {
     await dialogue.answer('declare web web:1');
     await deploy('db:1', 'pg');
     await dialogue.answer('advance 1m');
@@ -118,18 +143,23 @@ describe('a revision whose volume was on a node that is removed', () => {
     await dialogue.answer('cluster release');
     await dialogue.answer('advance 1m');
     expect(mounted()).toEqual(['pg2']);
-    expect(findings()).toMatchObject([{ code: 'stack-cannot-go-back', why: expect.stringMatching(REFUSAL) }]);
+    expect(findings()).toMatchObject([{ code: 'stack-went-back' }]);
   });
 });
 
-it('warns a client that makes no checks of the other volume', async () => {
+it('refuses a client that makes no checks, until it names the other volume', async () => {
   await deploy('db:1', 'pg2');
-  const { outcome } = await rollBackUnchecked();
-  expect(outcome.value).toMatchObject({ volumeSwitches: [SWITCH] });
+  const refusal = await rollBackUnchecked().then(String, errorText);
+  expect([refusal, mounted()]).toEqual([expect.stringContaining(SWITCH), ['pg2']]);
+  const lose = parseLossIds(printedIds(refusal));
+  expect((await rollBackUnchecked(lose)).outcome.value).toMatchObject({ order: { lose } });
+  expect(mounted()).toEqual(['pg']);
 });
 
-it('warns of the other volume after a rollback by label', async () => {
+it('refuses a rollback by label too', async () => {
   await deploy('db:1', 'pg2');
   expect(await dialogue.answer(`service update shop_db ${LABEL}`)).toContain(SWITCH);
+  expect(mounted()).toEqual(['pg2']);
+  await dialogue.answer(`service update shop_db ${LABEL} --lose PRINTED`);
   expect(mounted()).toEqual(['pg']);
 });

@@ -186,7 +186,8 @@ requires(NEEDS)('a swarm on Debian 13', () => {
 
   it('takes a worker with arm64, which runs a container', INSTALLATION, async () => {
     await node2.powerOff();
-    await workstation.ok('docker node rm --force node2');
+    await workstation.ok(`swarmctl node rm --force node2 2>refusal ||
+      swarmctl node rm --force node2 --lose "$(sed -n 's/.*--lose //p' refusal)"`);
     const node3 = await Server.boot('node3', 'arm64', site);
     servers = [node1, node3];
     // The doctor rightly misses node2 and the proxy.

@@ -30,6 +30,7 @@ import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
 import { MemoryStore, type Objects, type TableName } from '../../store/index.js';
 import { FakeLog } from '../../store/log.test-helper.js';
 import { runSwarmctl } from './commands.js';
+import { acceptingLosses } from './losses.test-helper.js';
 import type { World } from './program.js';
 import { FakeTerminal, UNWRAPPED } from './terminal.test-helper.js';
 
@@ -132,9 +133,18 @@ export class TestWorld {
 
   /** Runs a command. A string is split at blanks, without quoting. */
   async run(command: string | readonly string[]): Promise<CommandResult> {
+    const args = typeof command === 'string' ? command.split(' ').filter((word) => word !== '') : command;
+    return acceptingLosses(
+      args,
+      (all) => this.#runOnce(all),
+      ({ code, err }) => (code === 0 ? undefined : err),
+    );
+  }
+
+  async #runOnce(args: readonly string[]): Promise<CommandResult> {
     this.terminal.out = '';
     this.terminal.err = '';
-    const args = typeof command === 'string' ? command.split(' ').filter((word) => word !== '') : command;
+    this.terminal.losses.length = 0;
     const code = await runSwarmctl(args, {
       version: '1.2.3',
       environment: this.environment,

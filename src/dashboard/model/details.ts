@@ -60,6 +60,8 @@ export interface Plan {
   readonly steps: readonly string[];
   /** Reasons against the action, or what the plan cannot predict. */
   readonly warnings: readonly string[];
+  /** The losses that the user must accept one by one. `warnings` describes them. */
+  readonly losses?: readonly string[];
   /** Version of the object that the plan was made for. A later change invalidates the plan. */
   readonly version: string;
 }

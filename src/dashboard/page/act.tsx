@@ -19,6 +19,7 @@ export function ActionDialog({
   const [action, setAction] = useState(given);
   const [isBusy, setBusy] = useState(false);
   const [failure, setFailure] = useState<string>();
+  const [accepted, setAccepted] = useState<readonly string[]>([]);
   const { plan, problem, isCurrent } = usePlan(action, failure);
   useEffect(() => dialog.current?.showModal(), []);
   const confirm = async (event: Event): Promise<void> => {
@@ -27,7 +28,7 @@ export function ActionDialog({
     if (plan === undefined || !isCurrent || isBusy) return;
     setBusy(true);
     try {
-      await send('/do', { action, version: plan.version });
+      await send('/do', { action, version: plan.version, lose: accepted.join() });
       dialog.current?.close();
     } catch (error) {
       setFailure(errorText(error));
@@ -65,6 +66,19 @@ export function ActionDialog({
               ))}
             </ul>
           )}
+          {plan?.losses?.map((id) => (
+            <label key={id}>
+              <input
+                type="checkbox"
+                required
+                checked={accepted.includes(id)}
+                onChange={() =>
+                  setAccepted(accepted.includes(id) ? accepted.filter((one) => one !== id) : [...accepted, id])
+                }
+              />{' '}
+              Accept the loss of {id.split('@')[0]}
+            </label>
+          ))}
           {problem !== undefined && <p class="problem">{problem}</p>}
           {failure !== undefined && <p class="problem">{failure}</p>}
         </div>

@@ -14,15 +14,13 @@ import {
 } from '../../api/index.js';
 import { checkServiceChange } from '../../features/deployments/client/service-checks.js';
 import { portWarnings } from '../../features/deployments/client/service-warnings.js';
-import { rollbackWarnings } from '../../features/deployments/manager/index.js';
-import { databasesLeftBy } from '../../features/data/manager/index.js';
-import { mountsLocalVolumes, ownerWarnings } from '../../features/data/model/index.js';
+import { ownerWarnings } from '../../features/data/model/index.js';
 import { labelWarnings } from '../../features/labels/manager/index.js';
 import { loginLosses, withServerAddress } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { askStockManagerWarnings } from '../../features/labels/model/label-losses.js';
 import { stopWarnings } from '../../specs/stops.js';
-import { sameEndpointSpec, sameTaskSpec } from '../../specs/task-dirty.js';
+import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
 import {
   ApiError,
@@ -144,7 +142,7 @@ async function warningsOfNew(
   ];
 }
 
-/** Stock accepts these changes, so what swarmctl refuses is only a warning here. */
+/** What loses nothing is only a warning here, because stock accepts it. The leader refuses the rest. */
 async function checkWarnings(
   context: RouteContext,
   request: HttpRequest,
@@ -158,13 +156,7 @@ async function checkWarnings(
 
 /** They come last, so that the docker command ends with them. */
 function volumeWarnings({ node }: RouteContext, spec: ServiceSpec, current: Service | undefined): readonly string[] {
-  const warnings = node.store()?.view((tx) => {
-    const mayLeave =
-      current !== undefined && mountsLocalVolumes(current) && !sameTaskSpec(spec.task, current.spec?.task);
-    const left = mayLeave ? databasesLeftBy(tx, { ...current, spec, previousSpec: current.spec }) : [];
-    return [...ownerWarnings(tx, { id: current?.id ?? '', spec }), ...left.map(({ text }) => text)];
-  });
-  return warnings ?? [];
+  return node.store()?.view((tx) => ownerWarnings(tx, { id: current?.id ?? '', spec })) ?? [];
 }
 
 function managerWarnings(context: RouteContext, request: HttpRequest, spec: ServiceSpec): Promise<readonly string[]> {
@@ -216,7 +208,6 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   const pullOptions =
     givenLogin(request, spec) ?? keptPullOptions(current, request.query.get('registryAuthFrom') ?? '');
   const rollback = rollbackOption(request.query.get('rollback') ?? '');
-  const ofRollback = await rollbackWarnings({ control, call: options }, spec, current);
   const isRollback = rollback === UpdateServiceRequest_Rollback.PREVIOUS;
   const ofChecks = await checkWarnings(context, request, { serviceId: current.id, spec, rollback: isRollback });
   const { service: stored } = await control.updateService(
@@ -231,7 +222,7 @@ async function updateService(context: RouteContext, request: HttpRequest): Promi
   );
   const samePorts = sameEndpointSpec(spec.endpoint, current.spec?.endpoint);
   const warnings = [
-    ...new Set([...ofRollback, ...ofChecks]),
+    ...ofChecks,
     ...digestWarnings(request, spec),
     ...labelWarnings(spec),
     ...nameServerWarnings(spec),

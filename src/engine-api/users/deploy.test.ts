@@ -402,20 +402,6 @@ test('changes wait for the audit log, which holds names and no bodies', async ()
   expect(Buffer.from(await world.disk.readFile('/state/audit.log')).toString()).not.toContain('MARKER');
 });
 
-test('a rollback by label warns of another volume', async () => {
-  await using world = await UserWorld.start();
-  const mounting = (Source: string) => ({ Mounts: [{ Type: 'volume', Source, Target: '/data' }] });
-  await world.make('services', spec(mounting('shop_pg')));
-  const revision = { stack: 'shop', services: [stored(world)], state: 'good' } as const;
-  await world.swarm.store.update((tx) => recordRevision(tx, new SeededRandom(9), revision));
-  await update(world, 'admin', spec(mounting('shop_pg2')));
-  const Labels = { ...SHOP, 'com.swarmkit.stack.rollback': '1' };
-  expect(await update(world, 'admin', spec(mounting('shop_pg2'), {}, { Labels }))).toMatchObject({
-    status: 200,
-    text: expect.stringContaining('shop_web changes from volume shop_pg2 to shop_pg'),
-  });
-});
-
 test('a sidecar may use only the network of an own service, and only one that the user may join', async () => {
   await using world = await UserWorld.start();
   await world.make('networks', { Name: 'closed', Driver: 'overlay' });

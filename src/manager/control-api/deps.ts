@@ -4,6 +4,7 @@ import type {
   Config,
   ConfigSpec,
   Control,
+  Node,
   RootCA,
   Secret,
   SecretDrivers,
@@ -49,12 +50,26 @@ export interface ControlContext {
   readonly plan?: (change: ServiceChange, signal: AbortSignal) => Promise<string>;
   /** Records which nodes have the volumes that a service is about to get. Absent: no node is asked for them. */
   readonly recordExistingVolumes?: (change: ServiceReview, signal: AbortSignal) => Promise<void>;
+  /** Absent: no change is refused for what it loses. */
+  readonly gate?: LossGate;
   /** Usage of each subnet of a network; undefined when it is unknown. */
   readonly addressUsage?: (networkId: string) => readonly SubnetUsage[] | undefined;
   /** Absent: the labels of automation are ordinary labels. */
   readonly automation?: Automation;
   /** Absent: there are no secret drivers. */
   readonly secretDrivers?: Pick<SecretDrivers, 'exists'>;
+}
+
+/** Refuses the requests that do not name all that they lose. `named` are the ids in the request. */
+export interface LossGate {
+  /** Asks the scheduler, if that is needed, and returns the check to run in the transaction of the change. */
+  ofService(
+    change: ServiceChange,
+    named: readonly string[],
+    signal: AbortSignal,
+  ): Promise<(tx: ReadTransaction, draft: ServiceDraft) => void>;
+  /** Asks the nodes for their volumes. */
+  checkNodeRemoval(node: Node, named: readonly string[], signal: AbortSignal): Promise<void>;
 }
 
 /** What a change needs besides its transaction. */

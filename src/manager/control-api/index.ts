@@ -5,6 +5,7 @@ export type {
   ClusterSecurity,
   ControlContext,
   GroupView,
+  LossGate,
   ServiceDraft,
   ServiceReview,
 } from './deps.js';

@@ -68,8 +68,11 @@ export function nodeHandlers(control: ControlContext): Handlers<'getNode' | 'lis
         return { node: written(tx, 'node', nodeId) };
       });
     },
-    removeNode: async ({ nodeId, force }, call) => {
+    removeNode: async ({ nodeId, force, lose }, call) => {
       if (nodeId === '') throw missing('node_id');
+      const node = control.store.view((tx) => required(tx, 'node', nodeId));
+      checkRemoval(control, node, force);
+      await control.gate?.checkNodeRemoval(node, lose, call.signal);
       for (let attempt = 0; attempt < REMOVALS_MAX; attempt++) {
         if (await isRemoved(commit(control, call, (tx) => removeNode(control, tx, nodeId, force)))) return {};
         await orphanTasks(control, nodeId, force, call.signal);

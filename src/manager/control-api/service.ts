@@ -18,6 +18,7 @@ import { volumePatterns } from '../../features/data/model/index.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
+import { lossIdsInLabel } from '../../specs/losses.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { pauseIfFailureLeaves } from '../../specs/member-departures.js';
 import { admitServiceSpec } from './admission.js';
@@ -62,24 +63,29 @@ export function serviceHandlers(
 }
 
 function changingHandlers(control: ControlContext): Handlers<'createService' | 'updateService' | 'removeService'> {
-  const write = async (change: ServiceChange, call: CallContext, seen?: Version) => {
+  const write = async (change: ServiceChange, lose: readonly string[], call: CallContext, seen?: Version) => {
     if (asksForPlan(change.spec)) await refusePlan(control, change, call.signal);
     if (control.recordExistingVolumes !== undefined && mayHaveLocalVolumes(change)) {
       const review = control.store.view((tx) => reviewService(tx, control, change));
       await control.recordExistingVolumes(review, call.signal);
     }
-    return await commit(control, call, (tx) => ({
-      service: storeService(tx, control, draftService(tx, control, change, seen)),
-    }));
+    const named = [...lose, ...lossIdsInLabel(change.spec?.annotations)];
+    const checkLosses = await control.gate?.ofService(change, named, call.signal);
+    return await commit(control, call, (tx) => {
+      const draft = draftService(tx, control, change, seen);
+      // An outdated request only seems to lose what others have added. The store refuses it, and its client retries.
+      if (draft.after.meta?.version?.index === draft.before?.meta?.version?.index) checkLosses?.(tx, draft);
+      return { service: storeService(tx, control, draft) };
+    });
   };
   return {
-    createService: ({ spec }, call) => write({ serviceId: '', spec, rollback: false }, call),
+    createService: ({ spec, lose }, call) => write({ serviceId: '', spec, rollback: false }, lose, call),
     updateService: (request, call) => {
       const { serviceId, serviceVersion, spec } = request;
       const rollback = request.rollback === UpdateServiceRequest_Rollback.PREVIOUS;
       if (serviceId === '' || serviceVersion === undefined)
         return Promise.reject(missing('service_id', 'service_version'));
-      return write({ serviceId, spec, rollback }, call, serviceVersion);
+      return write({ serviceId, spec, rollback }, request.lose, call, serviceVersion);
     },
     removeService: async ({ serviceId }, call) => {
       if (serviceId === '') throw missing('service_id');

@@ -10,6 +10,7 @@ import {
 import { monotonicAt, type Instant } from '../../base/index.js';
 import { staysComplete } from '../../specs/completion.js';
 import { hasLostOwner } from '../../specs/groups.js';
+import { rollbackReplacesFiles } from '../../specs/replaced-mounts.js';
 import type { ObjectEvent } from '../../store/index.js';
 import type { Slot } from './slot.js';
 import { isUnschedulable, isThrough, isUp, slotKey, statusTimestampMs } from './task.js';
@@ -261,7 +262,10 @@ export class UpdateRun {
     this.#failed.add(task.id);
     // The ratio is a 32-bit float on the wire, so the share to compare must be one, too.
     if (Math.fround(this.#failed.size / this.#slotCount) <= failureRatioMax) return;
-    const kind = failureAction === UpdateConfig_FailureAction.ROLLBACK ? 'rolledBack' : 'paused';
+    // Only a user can give up what the new tasks have written. A first task that was rejected has written nothing.
+    const mayHaveWritten = this.#created.size > 1 || taskState(task) !== TaskState.REJECTED;
+    const losesFiles = mayHaveWritten && rollbackReplacesFiles(this.service);
+    const kind = failureAction === UpdateConfig_FailureAction.ROLLBACK && !losesFiles ? 'rolledBack' : 'paused';
     this.#verdict = { kind, failedTaskId: task.id };
     this.#stopped = true;
   }

@@ -320,7 +320,10 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
 
   it('asks before it goes on with an older copy', async () => {
     const assign = (answer: string) =>
-      swarmctl.terminal(words('data assign shop_pg --node w2'), [['OLDER[^?]*\\?', answer]]);
+      swarmctl.terminal(words('data assign shop_pg --node w2'), [
+        ['type shop_pg: ', 'shop_pg\n'],
+        ['Assign\\?', answer],
+      ]);
     expect(await assign('\n')).toMatchObject({ code: 1 });
     await restsOn(w1);
     expect(await assign('y\n')).toMatchObject({ code: 0 });

@@ -55,7 +55,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the rows that were
     expect(restored).toContain('shop_rows on w2 has what was written after the backup of');
     expect(restored).toContain('swarmctl data assign shop_rows --node w2');
     expect(await rowsOn('w2')).toEqual(['saved']);
-    expect(await said('data prune --node w2 --yes')).toMatch(/keep shop_rows.swarmkit-old-\S+ on w2 until/);
+    expect(await said('data prune --node w2 --yes')).toMatch(/keep shop_rows.swarmkit-old-\S+ on w2: /);
     await swarm.swarmctl('data restore shop_rows --undo --yes');
     expect(await rowsOn('w2')).toEqual(['saved', 'later']);
   });
@@ -70,7 +70,7 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the rows that were
     expect(await said('cluster doctor --verbose')).toContain('volume shop_rows on w2 has what was written after');
     const pruned = await said('data prune --yes');
     expect(pruned).toContain('deleted shop_rows on m1');
-    expect(pruned).toMatch(/keep shop_rows on w2 until [^]*? swarmctl data restore shop_rows --undo/);
+    expect(pruned).toMatch(/keep shop_rows on w2: [^]*? swarmctl data restore shop_rows --undo/);
     await swarm.swarmctl('data restore shop_rows --undo --yes');
     expect(await rowsOn('w2')).toEqual(['saved', 'later']);
   });

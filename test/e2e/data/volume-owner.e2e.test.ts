@@ -2,6 +2,7 @@ import { symlink, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { runCommand, words, type CommandResult, type DockerCli } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
 import { MACHINES } from '../../support/installation/machines.js';
@@ -30,19 +31,18 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
   const deploy = (stack: string) => control(`stack deploy ${stack} --yes --file ${directory}/compose.yaml`);
   const deployWithDocker = (stack: string) =>
     docker.run(words(`stack deploy --detach=true --resolve-image never -c ${directory}/compose.yaml ${stack}`));
-  const lastLine = ({ stderr }: CommandResult): string | undefined => stderr.trimEnd().split('\n').at(-1);
   const query = (service: string, sql: string): Promise<string> =>
     waitFor(`${service} to answer`, async () => {
       const ids = (await containersOf(docker, service)).map(({ ID }) => ID);
       return docker.ok(['exec', ...ids, 'psql', '--tuples-only', '--no-align', '--command', sql]);
     });
 
-  function writeProject(pg: object, service = 'db', target = USUAL): Promise<void> {
+  function writeProject(pg: object, service = 'db', target = USUAL, labels = {}): Promise<void> {
     const db = {
       image: IMAGE,
       environment: { POSTGRES_PASSWORD: 'p' },
       volumes: [`pg:${target}`],
-      deploy: { labels: { 'com.swarmkit.data': 'stay' }, update_config: { monitor: '1s' } },
+      deploy: { labels: { 'com.swarmkit.data': 'stay', ...labels }, update_config: { monitor: '1s' } },
     };
     return writeFile(`${directory}/compose.yaml`, JSON.stringify({ services: { [service]: db }, volumes: { pg } }));
   }
@@ -94,19 +94,54 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     expect([code, stderr]).toEqual([1, expect.stringContaining('would start a second server')]);
   });
 
-  it('is named above the result when it is left, and until the user goes back or forgets it', async () => {
-    await writeProject({ name: 'notes_pg3' });
-    const renamed = await deploy('notes');
-    expect(renamed).toMatchObject({
-      code: 0,
-      stderr: expect.stringMatching(/^warning: .* in volume notes_pg2 .*\nnotes is deployed/m),
-    });
-    expect(await control('cluster doctor')).toMatchObject({ code: 1, stdout: expect.stringContaining('notes_pg2') });
+  it('is left only by a change that names the loss, whichever command makes it', async () => {
+    const refused = { code: 1, stderr: expect.stringMatching(/notes_pg2 on m1 has the current files[^]*notes_pg2@/) };
     await docker.ok(words('stack rm viewer'));
-    await writeProject({ name: 'notes_pg2' });
-    expect(lastLine(await deployWithDocker('notes'))).toContain('what it wrote meanwhile is only in notes_pg3');
+    await writeProject({ name: 'notes_pg2' }, 'db', '/var/lib/postgres/data');
+    expect(await deploy('notes')).toMatchObject(refused);
+    await writeProject({ name: 'notes_pg3' });
+    expect(await deployWithDocker('notes')).toMatchObject(refused);
+    const renamed = await deploy('notes');
+    expect(renamed).toMatchObject(refused);
     expect(await query('notes_db', 'TABLE t')).toBe('7');
+
+    const lose = `--lose ${printedIds(renamed.stderr)}`;
+    expect(await deploy(`notes ${lose}`)).toMatchObject({ code: 0 });
+    await query('notes_db', 'CREATE TABLE later AS SELECT 8');
+    const rollback = await control(`stack rollback notes ${lose}`);
+    expect(rollback).toMatchObject({ code: 1, stderr: expect.stringContaining('--lose notes_pg3@') });
+    await writeProject({ name: 'notes_pg2' }, 'db', USUAL, { 'com.swarmkit.lose': printedIds(rollback.stderr) });
+    expect(await deployWithDocker('notes')).toMatchObject({ code: 0 });
+    expect(await query('notes_db', 'TABLE t')).toBe('7');
+    expect(await docker.ok(words('service inspect notes_db'))).not.toContain('com.swarmkit.lose');
     expect(await control('data forget notes_pg3')).toMatchObject({ code: 0 });
     expect((await control('cluster doctor --verbose')).stdout).not.toContain('has left its database');
+  });
+
+  it('has neighbours that keep their passwords when a pipeline lacks its variables', async () => {
+    const idle = { image: IMAGE, stop_signal: 'SIGKILL', deploy: { update_config: { monitor: '1s' } } };
+    const cache = { ...idle, entrypoint: 'sh -c "sleep 999" --requirepass ${REDIS_PASSWORD} --appendonly yes' };
+    const web = { ...idle, entrypoint: 'sleep 999', environment: { ADMIN_PASSWORD: '${AUTH}' } };
+    const file = `${directory}/site.yaml`;
+    await writeFile(file, JSON.stringify({ services: { cache, web } }));
+    const run = (program: string, line: string, variables = {}) =>
+      runCommand(program, words(line), { env: { ...env, ...variables }, timeoutMs: HEAVY.timeoutMs });
+    const line = `stack deploy site --yes --detach --file ${file}`;
+    expect(await run(SWARMCTL, line, { AUTH: 'users', REDIS_PASSWORD: 'sesame' })).toMatchObject({
+      code: 0,
+      stderr: expect.any(String),
+    });
+    const specs = () => docker.ok([...words('service inspect site_cache site_web --format'), '{{json .Spec}}']);
+    const before = await specs();
+
+    const { code, stderr } = await run(SWARMCTL, line);
+    const names = printedIds(stderr)?.replaceAll(/@\w+/g, '').split(',').sort();
+    expect([code, names], stderr).toEqual([
+      1,
+      ['AUTH', 'REDIS_PASSWORD', 'site_cache.command', 'site_web.ADMIN_PASSWORD'],
+    ]);
+    const withDocker = await run(NEWEST_CLI, `stack deploy --detach=true --resolve-image never -c ${file} site`);
+    expect(withDocker).toMatchObject({ code: 1, stderr: expect.stringContaining('removes the password') });
+    expect(await specs()).toBe(before);
   });
 });

@@ -100,7 +100,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     expect(code, stderr).toBe(0);
     await swarmd.startActive();
     await nodeIs(docker, 'spare', 'Ready');
-    await docker.ok(words('node rm --force m1 w1'));
+    for (const node of ['m1', 'w1']) await swarmctl(`node rm --force ${node}`);
     await restore();
   });
 });

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
 import { eventually } from '../../support/networks/probes.js';
@@ -51,9 +52,11 @@ requires(PROXY_LAB)("a user's own Traefik", () => {
       expect(await deploy('staging', '${COMPOSE_PROJECT_NAME}-web')).toMatchObject({ code: 0 });
       for (const name of ['shop', 'staging']) await expectSite(name, { body: name });
 
-      // The docker command has no plan.
       const update = 'service update --detach --no-resolve-image staging_web';
-      await swarm.docker(`${update} --label-add traefik.http.routers.web.rule=Path(\`/x\`)`);
+      const takeName = `${update} --label-add traefik.http.routers.web.rule=Path(\`/x\`)`;
+      const refusal = await swarm.docker(takeName).catch(String);
+      expect(refusal).toContain(clash);
+      await swarm.docker(`${takeName} --label-add com.swarmkit.lose=${printedIds(refusal)}`);
       await expectSite('shop', { status: 404 });
       expect((await run('cluster doctor --verbose')).said).toContain(clash);
       await swarm.docker(`${update} --label-rm traefik.http.routers.web.rule`);

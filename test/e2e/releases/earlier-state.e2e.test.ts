@@ -307,7 +307,7 @@ requires(STACKS)('the old copies of an earlier release', () => {
   describe.each(releasesWithCopies())('%s', (release) => {
     const lab = useLab();
 
-    it('get the standing that can be proved, and a prune deletes no other writes unannounced', {
+    it('get the standing that can be proved, and a prune deletes no other writes', {
       timeout: 400_000,
     }, async () => {
       using swarm = await CopiesSwarm.start(lab);
@@ -319,10 +319,8 @@ requires(STACKS)('the old copies of an earlier release', () => {
 
       const pruned = await swarm.swarmctl('data prune --yes');
       const deleted = [...pruned.matchAll(/^deleted (\S+ on \S+)/gm)].map(([, title = '']) => title);
-      // Once the recording is a week old, copies with writes of their own go too, after a warning.
-      const unannounced = deleted.filter((title) => !pruned.includes(`warning: ${title} has`));
       const contained = Object.keys(expected).filter((title) => expected[title]?.startsWith('CONTAINED'));
-      expect(unannounced).toEqual(contained.filter((title) => !title.includes('folder')));
+      expect(deleted).toEqual(contained.filter((title) => !title.includes('folder')));
       expect(await swarm.inVolume('m1', 'attic_changed', 'cat /data/own')).toBe('own');
       expect(await swarm.inVolume('m1', 'attic_assigned', 'cat /data/first')).toBe('first');
     });

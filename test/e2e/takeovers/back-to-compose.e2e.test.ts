@@ -166,7 +166,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     expect(await inCompose(READ)).toBe('named compose w1\n');
 
     const pruned = await run('swarmctl data prune --yes');
-    expect(pruned).toContain(`keep ${aside} on m1 until`);
+    expect(pruned).toContain(`keep ${aside} on m1:`);
     expect(await run(`swarmctl data prune ${aside} --yes`)).toContain(`deleted ${aside} on m1`);
     expect(pruned).toContain('deleted shop_rows on w1');
     expect(await w1.engine.ok(words('volume ls --quiet'))).not.toContain('shop_rows');

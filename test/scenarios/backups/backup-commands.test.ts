@@ -49,7 +49,7 @@ async function swarm() {
   const worker = cluster.addWorker();
   await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
   const dial = () => cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
-  const shell = (): TestWorld => Object.assign(new TestWorld(), { channel: dial(), clock: cluster.clock });
+  const shell = (): TestWorld => Object.assign(new TestWorld(), { connect: dial, clock: cluster.clock });
   const run = (command: string | readonly string[], input = '') => {
     const world = shell();
     world.terminal.input = input;

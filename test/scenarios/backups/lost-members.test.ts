@@ -71,7 +71,7 @@ class Groups {
         await this.addManager();
         continue;
       }
-      const { code, err } = await this.swarm.run(command, 'y');
+      const { code, err } = await this.swarm.run(command, ...(command.startsWith('node rm ') ? [] : ['y']));
       expect(code, `${command}: ${err}`).toBe(0);
       printed = err;
     }

@@ -130,7 +130,7 @@ describe('a node that returns after a restore', () => {
     const content = 'what was written after the backup of 2026-01-02 03:00 UTC';
     expect((await run('data ls')).said).toContain(content);
     expect((await swarm.run('cluster doctor --json')).out).toContain(`shop_pg on w2 has ${content}`);
-    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2 until .* data restore shop_pg --undo/);
+    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2: .* data restore shop_pg --undo/);
     expect(swarm.files('shop_pg', swarm.home)).toContain('later');
     const { losses } = await run('data prune shop_pg --yes');
     expect(losses).toMatchObject([{ fate: DELETED, hostname: 'w2', isUncertain: false, remedyCommand: '' }]);
@@ -252,7 +252,7 @@ describe('the source of a move', () => {
 });
 
 describe('a copy on which no task has run', () => {
-  it('since a restore has filled it is not called the only one, and goes after seven days', async () => {
+  it('since a restore has filled it is not called the only one, and goes only by its name', async () => {
     const { swarm, run, standings } = await begin();
     await run('service scale shop_db=0 --yes');
     await run(RESTORE);
@@ -261,9 +261,10 @@ describe('a copy on which no task has run', () => {
     expect(said).toContain('after the backup of 2026-01-02 03:00 UTC, if anything');
     expect(await standings()).toContain('shop_pg w2 UNKNOWN');
     expect(swarm.home.executor.localVolumes.volumes.get('shop_pg')?.stamp?.departure?.mayBeUnchanged).toBe(true);
-    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2 until .* data restore shop_pg --undo/);
+    expect((await run('data prune --yes')).said).toMatch(/keep shop_pg on w2: .* data restore shop_pg --undo/);
     swarm.cluster.clock.jump(8 * DAY_MS);
-    expect((await run('data prune --yes')).said).toContain('deleted shop_pg on w2');
+    expect((await run('data prune --yes')).said).toContain('keep shop_pg on w2');
+    expect((await run('data prune shop_pg --node w2 --yes')).said).toContain('deleted shop_pg on w2');
   });
 
   it('since a move has filled it is not called the only one after an assignment', async () => {

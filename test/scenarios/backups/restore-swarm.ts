@@ -11,7 +11,8 @@ import {
   type Restore,
   type Task,
 } from '../../../src/api/index.js';
-import { Code, NEVER, SwarmError } from '../../../src/base/index.js';
+import { Code, errorText, NEVER, SwarmError } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { restores } from '../../../src/features/backups/manager/restore-records.js';
 import { BACKUP_FAILURES, lineageOf } from '../../../src/features/backups/model/index.js';
@@ -22,6 +23,7 @@ import { SimCluster } from '../../../src/sim/cluster.js';
 import type { SimScript } from '../../../src/sim/executor.js';
 import { CONTROL_SOCKET, type SimMachine } from '../../../src/sim/machine.js';
 import { isProxyTask } from '../../../src/specs/labels.js';
+import { parseLossIds } from '../../../src/specs/losses.js';
 import { by } from '../../../src/store/index.js';
 import { withoutFaults } from '../bugs/faults.js';
 
@@ -141,20 +143,23 @@ export class RestoreSwarm {
     assert(service !== undefined && container !== undefined);
     edit(container);
     const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec };
-    await this.cluster.wait(this.cluster.control().updateService(request, { signal: NEVER }));
+    const update = (lose: string[]) => this.cluster.control().updateService({ ...request, lose }, { signal: NEVER });
+    await this.cluster.wait(update([]).catch((error: unknown) => update(parseLossIds(printedIds(errorText(error))))));
     await this.cluster.step(20_000);
   }
 
   /** Starts a command at a manager. */
   begin(command: string, { at = this.cluster.manager, typed = [] as string[], input = '' } = {}) {
-    const socket = this.cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
-    const send = socket.unary.bind(socket);
-    const unary: RpcChannel['unary'] = (...call) =>
-      this.isLeaderOlder && call[0].parent === Restores
-        ? Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'unknown service'))
-        : send(...call);
-    const channel = Object.assign(socket, { unary });
-    const world = Object.assign(new TestWorld(), { channel, clock: this.cluster.clock });
+    const dial = (): RpcChannel => {
+      const socket = this.cluster.network.host(at.host).dialSocket(CONTROL_SOCKET);
+      const send = socket.unary.bind(socket);
+      const unary: RpcChannel['unary'] = (...call) =>
+        this.isLeaderOlder && call[0].parent === Restores
+          ? Promise.reject(new SwarmError(Code.UNIMPLEMENTED, 'unknown service'))
+          : send(...call);
+      return Object.assign(socket, { unary });
+    };
+    const world = Object.assign(new TestWorld(), { connect: dial, clock: this.cluster.clock });
     world.terminal.files.set('/restic.env', 'RESTIC_PASSWORD=a');
     Object.assign(world.terminal, { input, typed, isInputTyped: typed.length > 0 });
     const running = world.run(command);

@@ -2,7 +2,9 @@
 export const FLAG_REASONS: Readonly<Record<string, readonly string[]>> = {
   'The user adds it to every command that has it.': flags(
     `stack deploy --yes, stack remove --yes, stack rollback --yes, service update --yes, service scale --yes,
-    service rollback --yes, data assign --yes, data prune --yes, data restore --yes, node drain --yes`,
+    service rollback --yes, data assign --yes, data prune --yes, data restore --yes, node drain --yes,
+    stack deploy --lose, stack remove --lose, stack rollback --lose, service create --lose, service update --lose,
+    service scale --lose, service rollback --lose, service remove --lose, data assign --lose, node remove --lose`,
   ),
 
   'It only says whether and how long the command waits. The user adds a limit wherever it does not detach.': flags(

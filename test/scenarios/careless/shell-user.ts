@@ -1,6 +1,7 @@
 import assert from 'node:assert';
 
 import { randomInt, type Random } from '../../../src/base/index.js';
+import { PRINTED } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { Outcome, Running, ShellStage } from './stage.js';
 import { commandIn, usesIn } from './tables.js';
 
@@ -57,7 +58,7 @@ export abstract class ShellUser<Stage extends ShellStage, Self> {
     this.#corrections.set(what, correction);
   }
 
-  /** Starts a command of swarmctl as a script would: it agrees to all, and does not wait forever. */
+  /** Starts a command of swarmctl as a script would: it agrees to all, names each loss that it is asked for, and does not wait forever. */
   start(line: string): Running {
     const args = line.trim().split(/ +/);
     const command = commandIn(args);
@@ -66,6 +67,7 @@ export abstract class ShellUser<Stage extends ShellStage, Self> {
     const waits = lacks('--timeout') && !args.includes('--detach') && !args.includes('--now');
     const asks = lacks('--yes') && (movesData || command?.name !== 'node drain');
     args.splice(2, 0, ...(asks ? ['--yes'] : []), ...(waits ? ['--timeout', this.waitLimit] : []));
+    if (lacks('--lose')) args.splice(2, 0, '--lose', PRINTED);
     for (const one of usesIn(args.join(' '))) this.used.add(one);
     if (WATCHED.test(line)) args.push('--verbose');
     this.habits.note?.(`> swarmctl ${args.join(' ')}`);

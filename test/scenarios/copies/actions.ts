@@ -8,7 +8,7 @@ import { RESTORED, type CopiesUser, type Printed } from './user.js';
 
 const [MANAGER] = NODES;
 
-/** Longer than `data prune` spares the only copy of some writes. */
+/** Time alone must not let `data prune` delete the only copy of some writes. */
 const LONG_MS = 8 * 24 * 3_600_000;
 
 /** @param before the commands of the action before it. */

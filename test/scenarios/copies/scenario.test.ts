@@ -6,7 +6,7 @@ const REPLAYED = process.env['SIM_SEED'];
 /** One for each kind of shape. */
 const SEEDS = REPLAYED === undefined ? [0, 2, 4, 6, 8, 10, 13, 15] : [Number(REPLAYED)];
 
-it(`no shape loses a row without a warning (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
+it(`no shape loses a row that nobody has given up (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
   const happened = new Set<string>();
   for (const seed of SEEDS) {
     const { seen = {} } = await runCopies({ seed, tailLines: Number(process.env['SIM_TAIL'] ?? 60) });

@@ -1,6 +1,7 @@
 import { Control } from '../../../src/api/index.js';
 import type { Random } from '../../../src/base/index.js';
 import { runSwarmctl } from '../../../src/cli/swarmctl/commands.js';
+import { acceptingLosses } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { World } from '../../../src/cli/swarmctl/program.js';
 import { FakeTerminal, UNWRAPPED } from '../../../src/cli/swarmctl/terminal.test-helper.js';
 import { translatorEngine } from '../../../src/client/stack-file/translator-engine.js';
@@ -31,7 +32,7 @@ export interface ShellWorld {
 /** The real swarmctl and the real Engine API, which reach whoever leads. */
 export class Shell {
   readonly api: Pick<Router, 'handle'>;
-  /** Hears the warnings of all commands. */
+  /** Learns which losses the commands ask for. */
   judge: Judge | undefined;
   #leader: RpcChannel | undefined;
 
@@ -66,18 +67,21 @@ export class Shell {
     const interruption = new AbortController();
     terminal.write = (data) => terminal.writeError(data);
     Object.assign(terminal, { files: this.files });
-    terminal.lossShown = (loss) => {
-      terminal.losses.push(loss);
-      this.judge?.hear(loss);
-    };
     let isOver = false;
     const surroundings = { ...this.#surroundings(terminal, interruption.signal), ...changes };
-    const code = runSwarmctl(args, surroundings)
-      .then((exitCode) => {
-        this.judge?.commandEnded(terminal.losses, exitCode === 0);
-        return exitCode;
-      })
-      .finally(() => (isOver = true));
+    const attempt = async (given: readonly string[]): Promise<number> => {
+      terminal.err = '';
+      terminal.losses.length = 0;
+      terminal.lossShown = (loss) => {
+        terminal.losses.push(loss);
+        this.judge?.hearIfAskedFor(loss, given);
+      };
+      const exitCode = await runSwarmctl(given, surroundings);
+      this.judge?.commandEnded(terminal.losses, exitCode === 0);
+      return exitCode;
+    };
+    const refusalOf = (exitCode: number) => (exitCode === 0 ? undefined : terminal.err);
+    const code = acceptingLosses(args, attempt, refusalOf).finally(() => (isOver = true));
     return {
       get text() {
         return terminal.err;

@@ -26,6 +26,7 @@ import { newCluster } from '../../../src/manager/cluster-objects.js';
 import { controlService } from '../../../src/manager/control-api/index.js';
 import { Dispatcher } from '../../../src/manager/dispatcher/index.js';
 import { createDeployments, createTunnels } from '../../../src/manager/feature-parts.js';
+import { createLossGate } from '../../../src/manager/loss-gate.js';
 import { createOrchestrators } from '../../../src/manager/orchestrator/index.js';
 import { createPlanning } from '../../../src/manager/planning.js';
 import { LocalChannel, type BoundService, type PeerIdentity } from '../../../src/rpc/index.js';
@@ -137,11 +138,12 @@ export class ServiceWorld {
       },
       automation,
       plan: (change, signal) => planning.explain.planText(change, signal),
+      gate: createLossGate(planning.explain, { lossesWithNode: (...asked) => data.lossesWithNode(...asked) }),
       raft: { status: () => LONE_LEADER_STATUS, canRemoveMember: () => true },
     });
     const agents = new AgentRequests();
     const tunnels = createTunnels(base, agents);
-    const data = new DataServer({
+    const data: DataServer = new DataServer({
       ...base,
       lastBackups,
       tunnels: tunnels.opener,

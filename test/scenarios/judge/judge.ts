@@ -1,20 +1,25 @@
-import { DataLoss_Fate, type DataLoss } from '../../../src/api/index.js';
+import { DataLoss_Fate, DataLoss_Kind, type DataLoss } from '../../../src/api/index.js';
 import { placeOf, type Copy } from './copies.js';
 import { contains, lacking, rowsIn, rowsText, seriesOf, type Rows } from './rows.js';
 
 /**
- * - `step back`: a server has a copy that lacks rows of its dataset, and no warning came before.
- * - `deletion`: no copy has a row any more, and no warning came before.
+ * - `step back`: a server has a copy that lacks rows of its dataset, and no request has asked for that.
+ * - `deletion`: no copy has a row any more, and no request has asked for that.
  * - `false warning`: a command was certain of a loss that is none.
+ * - `needless refusal`: a change that loses nothing was refused for a loss.
  * - `backup`: a backup has left out a volume in use, and did not say so.
  * - `remedy`: a printed command does not do what it is printed for.
  */
-export type Rule = 'step back' | 'deletion' | 'false warning' | 'backup' | 'remedy';
+export type Rule = 'step back' | 'deletion' | 'false warning' | 'needless refusal' | 'backup' | 'remedy';
 
 export interface Breach {
   readonly rule: Rule;
   readonly text: string;
 }
+
+/** The commands that ask for their losses themselves: they replace, delete or give up what they name. */
+const OWN_CONSENT =
+  /^(data (restore|move|prune [^-]|prune --yes [^-])|stack (rm|remove) |node drain .*--move-data)|--large-files discard/;
 
 /** What the judge sees of a simulated swarm. */
 export interface JudgedWorld {
@@ -35,8 +40,8 @@ interface Consent {
 }
 
 /**
- * The judge of all simulators that have data. It knows the truth from the rows, and reads no record of the product. A
- * command is no consent to a loss: only a `DataLoss` is, which names a copy that has the rows at that moment.
+ * The judge of all simulators that have data. It knows the truth from the rows, and reads no record of the product. Only
+ * a request is consent to a loss, and only for the rows that the named copy has at that moment. A warning is none.
  *
  * A *dataset* is what an application expects to find again, such as the files of one replica, or the rows of a
  * replicated group. It is independent of the names of volumes, services and stacks.
@@ -44,7 +49,7 @@ interface Consent {
  * @example
  * judge.serves('db', copy); // at each start of a server, and before each row
  * judge.write('db#1', copy.files, 'db');
- * judge.hear(loss); // from `Terminal.lossShown`
+ * judge.hearIfAskedFor(loss, args); // from `Terminal.lossShown`
  * judge.endRound();
  * judge.check();
  */
@@ -64,6 +69,8 @@ export class Judge {
   readonly #destroyed = new Map<string, Copy>();
   /** The files that each warning was about. */
   readonly #warned = new WeakMap<DataLoss, readonly string[]>();
+  /** Those that have allowed a change. */
+  readonly #spentIds = new Set<string>();
   /** The certain warnings of the last command, if it has succeeded and has left copies behind. */
   #unchecked: readonly DataLoss[] = [];
 
@@ -120,7 +127,17 @@ export class Judge {
     this.breaks('step back', `${dataset} continues on ${placeOf(copy)} without ${rowsText(untold)}, which ${left}`);
   }
 
-  /** The user has been shown a warning. */
+  /** A command has shown a loss. That counts only if its arguments ask for it, and an id counts for one change. */
+  hearIfAskedFor(loss: DataLoss, args: readonly string[]): void {
+    const { kind, id } = loss;
+    if (kind !== DataLoss_Kind.DATA && kind !== DataLoss_Kind.REPLICA) return;
+    const line = args.join(' ');
+    const isNamed = args.some((word) => word.split(',').includes(id)) && !this.#spentIds.has(id);
+    const isOwnConsent = kind === DataLoss_Kind.REPLICA || OWN_CONSENT.test(line);
+    if (id === '' ? isOwnConsent : isNamed) this.hear(loss);
+  }
+
+  /** The user has asked for a loss. */
   hear(loss: DataLoss): void {
     const { name, hostname: node, paths, fate } = loss;
     const place = placeOf({ name, node });
@@ -146,6 +163,7 @@ export class Judge {
 
   /** A command has ended that has shown these warnings. Those of a failed one need not come true. */
   commandEnded(losses: readonly DataLoss[], isSuccess: boolean): void {
+    for (const { id } of isSuccess ? losses : []) this.#spentIds.add(id);
     const certain = losses.filter((loss) => isSuccess && !loss.isUncertain && this.filesOf(loss).length > 0);
     this.#unchecked = certain.filter(({ fate }) => fate !== DataLoss_Fate.DELETED);
     for (const loss of certain.filter(({ fate }) => fate === DataLoss_Fate.DELETED)) {

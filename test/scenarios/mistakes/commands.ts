@@ -10,8 +10,10 @@ import {
   type ServiceSpec,
 } from '../../../src/api/index.js';
 import { errorText, NEVER } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { HOLD_LABEL } from '../../../src/features/automation/model/index.js';
 import { dismiss } from '../../../src/features/findings/manager/index.js';
+import { parseLossIds } from '../../../src/specs/losses.js';
 import { specOf, STACK_LABELS, STACK_SECRET, type App } from './apps.js';
 import type { Knowledge } from './knowledge.js';
 import type { Swarm } from './swarm.js';
@@ -126,16 +128,18 @@ export function changeService(
   rollback = NONE,
 ): Promise<Service | undefined> {
   return swarm.call((control) => {
-    const attempt = async (): Promise<Service | undefined> => {
+    const attempt = async (lose: string[] = []): Promise<Service | undefined> => {
       const [old] = (await control.listServices({ filters: { names: [name] } }, CALL)).services;
       if (old?.spec === undefined) throw new Error(`${name} is gone`);
       const request = { serviceId: old.id, serviceVersion: old.meta?.version, spec: change(old.spec), rollback };
-      return (await control.updateService(request, CALL)).service;
+      return (await control.updateService({ ...request, lose }, CALL)).service;
     };
     // The service may roll itself back between the two calls.
     return attempt().catch((error: unknown) => {
-      if (errorText(error) !== 'update out of sequence') throw error;
-      return attempt();
+      // This user insists on a constraint that no node meets.
+      const lose = parseLossIds(printedIds(errorText(error)));
+      if (lose.length === 0 && errorText(error) !== 'update out of sequence') throw error;
+      return attempt(lose);
     });
   });
 }

@@ -57,7 +57,7 @@ async function begin(managers = 1) {
   const run = (command: string, input = '') => {
     const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
     shell.terminal.input = input;
-    shell.channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
+    shell.connect = () => cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
     return cluster.wait(shell.run(command), 120_000);
   };
   const swarm = { ...operated(cluster), run };
@@ -217,7 +217,7 @@ it('keeps a service in its network while it has the label, and follows the encry
   await run(ENABLE);
   await create('shop_web', 'shop.test:8080');
   expect(networks()).toEqual([['swarm-proxy']]);
-  await run(`service update shop_web --add-label ${HOST}=`);
+  await run(`service update shop_web --add-label ${HOST}= --lose PRINTED`);
   expect(networks()).toEqual([]);
   await run('service rollback shop_web');
   expect((await run('proxy disable')).err).toContain('shop.test would no longer answer');

@@ -11,15 +11,17 @@ import {
   type ServiceSpec,
 } from '../../../src/api/index.js';
 import { errorText, NEVER } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { ActionContext } from '../../../src/dashboard/action-context.js';
 import { planAction } from '../../../src/dashboard/actions.js';
 import { managerAt } from '../../../src/dashboard/manager.js';
 import { maskedManagers } from '../../../src/dashboard/mask.js';
 import type { Action } from '../../../src/dashboard/model/details.js';
 import { CHECKS, type CheckName } from '../../../src/features/deployments/manager/checks/checks.js';
-import { refusalOf } from '../../../src/features/deployments/manager/index.js';
+import { lossesOfPlan, refusalOf } from '../../../src/features/deployments/manager/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { lossIds, parseLossIds } from '../../../src/specs/losses.js';
 import { by } from '../../../src/store/index.js';
 import { DockerClient } from '../harness/docker-client.js';
 import { PasswordSwarm } from './password-swarm.js';
@@ -112,6 +114,14 @@ const ALL_WARN = {
   'docker service update': 'warns',
 } as const;
 
+const ALL_REFUSE = Object.fromEntries(Object.keys(ALL_WARN).map((way) => [way, 'refuses'])) as Record<
+  keyof typeof ALL_WARN,
+  Answer
+>;
+
+/** A single update must name what would refuse a deployment. */
+const UPDATES_REFUSE = { 'service update': 'refuses', 'docker service update': 'refuses' } as const;
+
 const NOT_BY_SCALING = scalings('cannot: it changes only the number of tasks');
 const NOT_BY_RESTORE = { restore: 'cannot: it changes no spec' } as const;
 
@@ -157,7 +167,7 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
       'service create --name blog --image blog --network net --label traefik.enable=true --label traefik.http.routers.web.rule=blog',
     ],
     words: /both define Traefik's router web/,
-    answers: { ...ALL_WARN, ...deployments('refuses'), ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
+    answers: { ...ALL_WARN, ...deployments('refuses'), ...UPDATES_REFUSE, ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
   },
   'full network': {
     service: 'web',
@@ -174,6 +184,7 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     answers: {
       ...ALL_WARN,
       ...deployments('refuses'),
+      ...UPDATES_REFUSE,
       ...scalings('cannot: it replaces no task'),
       'stack rollback by label': 'passes: the request has only the spec of one service for the scheduler',
       restore: 'cannot: it refuses a node on which the services of the volume cannot run',
@@ -196,10 +207,17 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
   },
   loss: {
     service: 'web',
-    settings: { env: [] },
-    flags: '--env-rm DB_PASSWORD',
+    settings: { env: ['DB_PASSWORD='] },
+    flags: '--env-add DB_PASSWORD=',
     words: /removes the password in DB_PASSWORD of shop_web/,
-    answers: { ...ALL_WARN, ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
+    answers: { ...ALL_REFUSE, ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
+  },
+  'major version': {
+    service: 'db',
+    settings: { image: 'postgres:15' },
+    flags: '--image postgres:15',
+    words: /PostgreSQL 15 cannot open the files of version 17 in shop_pg/,
+    answers: { ...ALL_REFUSE, ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
   },
   'unsaved password': {
     service: 'web',
@@ -257,7 +275,7 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     settings: { volume: 'shop_pg2' },
     flags: '--volume shop_pg2:/var/lib/postgresql/data',
     words: /db changes from volume shop_pg to shop_pg2/,
-    answers: { ...ALL_WARN, ...NOT_BY_SCALING, restore: 'cannot: the volume keeps its name' },
+    answers: { ...ALL_REFUSE, ...NOT_BY_SCALING, restore: 'cannot: the volume keeps its name' },
   },
 };
 
@@ -302,7 +320,7 @@ class Stage {
     const plan = await this.cluster.wait(createClient(Deployments, this.#dial()).planStack(request, { signal: NEVER }));
     const refusal = refusalOf(plan);
     return {
-      isRefused: refusal !== undefined,
+      isRefused: refusal !== undefined || lossIds(lossesOfPlan(plan)).length > 0,
       said: refusal?.message ?? plan.steps.flatMap(({ risks }) => risks).join(),
     };
   }
@@ -317,10 +335,12 @@ class Stage {
     return { isRefused: code !== 0 && !err.includes('[y/N]'), said: code === 0 ? '' : err };
   }
 
-  dashboard(action: Action): Promise<Outcome> {
+  async dashboard(action: Action): Promise<Outcome> {
     const manager = maskedManagers(() => managerAt(this.#dial()))();
     const context = { manager, actor: { name: 'ann', isUser: false }, signal: NEVER } as ActionContext;
-    return this.#outcomeOf(planAction(action, context).then(({ warnings }) => warnings));
+    const plan = planAction(action, context);
+    const outcome = await this.#outcomeOf(plan.then(({ warnings }) => warnings));
+    return { ...outcome, isRefused: outcome.isRefused || (await plan).losses !== undefined };
   }
 
   async docker(verb: 'update' | 'rollback'): Promise<Outcome> {
@@ -345,7 +365,8 @@ class Stage {
     await this.cluster.step(20_000);
     const { id, meta } = this.service;
     const request = { serviceId: id, serviceVersion: meta?.version, spec: this.#specOf(this.mistake.service, false) };
-    await this.cluster.wait(this.cluster.control().updateService(request, { signal: NEVER }));
+    const update = (lose: string[]) => this.cluster.control().updateService({ ...request, lose }, { signal: NEVER });
+    await this.cluster.wait(update([]).catch((error: unknown) => update(parseLossIds(printedIds(errorText(error))))));
     await this.cluster.step(20_000);
   }
 

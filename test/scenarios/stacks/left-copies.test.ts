@@ -135,7 +135,11 @@ describe('volumes that exist without a record', () => {
   it('are named if the constraints exclude their node', async () => {
     const { deploy, create } = await start();
     create('w3', 'shop_kv');
-    const said = await deploy(kvFile({ placement: { constraints: ['node.hostname==w2'] } }));
+    const said = await deploy(
+      kvFile({ placement: { constraints: ['node.hostname==w2'] } }),
+      'shop',
+      '--yes --lose PRINTED',
+    );
     expect(said).toMatch(/warning: shop_kv on w3 .*EMPTY/);
   });
 });
@@ -373,15 +377,15 @@ describe('a stack that is removed and deployed again', () => {
 });
 
 describe('another name', () => {
-  it('for a volume is warned of before the deployment and before its rollback, and nothing else is', async () => {
+  it('for a volume is named before the deployment and before its rollback, and nothing else is', async () => {
     const { deploy, run, places } = await start();
     await deploy(kvFile());
     const [first] = places();
     expect(await deploy(kvFile({ replicas: 2 }))).not.toContain('warning');
-    const said = await deploy(kvFile({}, { name: 'shop_kv2' }));
+    const said = await deploy(kvFile({}, { name: 'shop_kv2' }), 'shop', '--yes --lose PRINTED');
     expect(said).toMatch(new RegExp(`warning: shop_kv on ${first} .*"name: shop_kv".* running`));
     expect(said.match(/warning:|changes from volume shop_kv to shop_kv2/g)).toHaveLength(2);
-    const rolledBack = await run('stack rollback shop --yes');
+    const rolledBack = await run('stack rollback shop --yes --lose PRINTED');
     expect(rolledBack).toMatch(/warning: shop_kv2 on .* running/);
     expect(rolledBack.match(/warning:|changes from volume shop_kv2 to shop_kv,/g)).toHaveLength(2);
   });

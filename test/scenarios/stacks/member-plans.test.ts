@@ -79,10 +79,10 @@ describe('a group of three', () => {
     expect(runningTasks(swarm).map(({ spec }) => spec?.networks.length)).toEqual([1, 1, 1]);
   });
 
-  it('is warned of such a move without health checks too', async () => {
+  it('is refused such a move without health checks too', async () => {
     const swarm = await deployed({ hasCheck: false });
-    const output = await swarm.succeed(groupDeployment(swarm, { hasCheck: false, networks: ['new'] }));
-    expect(output).toContain('warning: an updated member of db would share no network');
+    const { code, text } = await swarm.run(groupDeployment(swarm, { hasCheck: false, networks: ['new'] }));
+    expect([code, text]).toEqual([1, expect.stringContaining('an updated member of db would share no network')]);
   });
 
   it('is refused the removal of a failed member, unless the version is corrected', async () => {
@@ -99,10 +99,22 @@ describe('a group of three', () => {
     await swarm.succeed(`${groupDeployment(swarm, { names, tag: '3' })} --prune`);
   });
 
-  it('is warned if --prune takes its majority', async () => {
+  it('loses its majority to service rm only with a name for that, but may go as a whole or member by member', async () => {
+    const swarm = await deployed();
+    const { code, text } = await swarm.run('service rm shop_db1 shop_db2');
+    expect([code, text]).toEqual([1, expect.stringContaining('--lose db.majority@')]);
+    expect(runningTasks(swarm)).toHaveLength(3);
+    await swarm.succeed('service rm shop_db1');
+    await swarm.succeed('service rm shop_db2 shop_db3');
+  });
+
+  it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);
     expect(await plan(['a1', 'a2', 'a3'])).toContain('without a healthy majority');
+    expect((await swarm.run(`${groupDeployment(swarm, { names: ['db1'] })} --prune`)).text).toContain(
+      '--lose db.majority@',
+    );
     expect(await plan(['db1', 'db2'])).not.toContain('without a healthy majority');
     await swarm.succeed('stack stop shop shop_db2');
     expect(await plan(['db1', 'db2'])).toContain('without a healthy majority');

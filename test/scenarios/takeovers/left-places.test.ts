@@ -37,7 +37,7 @@ describe('a directory of the node', () => {
     const { deploy } = await begin('/mnt/pg');
     await deploy('/mnt/pg', '--adopt=app0');
     expect(await deploy('/mnt/pg')).not.toContain('may have what');
-    for (const flags of ['--plan', '']) {
+    for (const flags of ['--plan', '--lose PRINTED']) {
       const said = await deploy(next, flags);
       expect(said).toContain(LEFT);
       expect(said).toContain(`to keep it, mount it as before: /mnt/pg:${DATA_PATH}`);
@@ -53,7 +53,7 @@ describe('a directory of the node', () => {
     const { file } = checkoutWith(folder);
     const settings = { 'x-swarmkit-folders': { [folder]: { from: isLeft ? 'here' : '/mnt/pg' } } };
     const path = swarm.checkOut({ file: { ...file, ...settings }, tracked: [] });
-    const said = await swarm.succeed(`stack deploy shop --yes --file ${path}`);
+    const said = await swarm.succeed(`stack deploy shop --yes --file ${path} ${isLeft ? '--lose PRINTED' : ''}`);
     expect(said.includes('warning: /mnt/pg on w2')).toBe(isLeft);
   });
 
@@ -83,18 +83,22 @@ describe('a directory of the node', () => {
   it('is named before a rollback leaves it', async () => {
     const { say, deploy } = await begin('/mnt/old');
     await deploy('/mnt/old', '--adopt=app0');
-    await deploy('/mnt/pg');
-    expect(await say('stack rollback shop --yes')).toMatch(/warning: \/mnt\/pg on \w+ may have what was written/);
+    await deploy('/mnt/pg', '--lose PRINTED');
+    expect(await say('stack rollback shop --yes --lose PRINTED')).toMatch(
+      /warning: \/mnt\/pg on \w+ may have what was written/,
+    );
   });
 
   it('counts as the place to which a rollback returns', async () => {
     const { swarm, say, deploy } = await begin('/mnt/pg');
     await deploy('/mnt/pg', '--adopt=app0');
-    await deploy('pg');
+    await deploy('pg', '--lose PRINTED');
     await swarm.cluster.step(30_000);
-    const said = await say('stack rollback shop --yes');
+    const said = await say('stack rollback shop --yes --lose PRINTED');
     expect(said).toContain('and shop_db changes to /mnt/pg of its node');
-    expect(said).toContain('it is back on /mnt/pg, and what it wrote meanwhile is only in shop_pg');
+    expect((await swarm.run('cluster doctor --json')).text).toContain(
+      'it is back on /mnt/pg, and what it wrote meanwhile is only in shop_pg',
+    );
   });
 });
 
@@ -155,7 +159,7 @@ describe('the way back to Compose', () => {
   ])('does not warn of "%s" once the stack has left it', async (live, written, next) => {
     const { say, deploy } = await begin(live);
     await deploy(written, '--adopt=app0');
-    await deploy(next);
+    await deploy(next, '--lose PRINTED');
     expect(await say('stack rm shop --to-compose --yes')).not.toContain('Compose starts without');
   });
 });

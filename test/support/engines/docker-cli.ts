@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
+import { acceptingLosses, printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { EngineClient } from './engine-client.js';
 import { cleanEnvironment, Program } from '../lab/program.js';
 import { HEAVY, TimeLimit } from '../runner/time-limits.js';
@@ -34,8 +35,31 @@ export interface TerminalResult {
   readonly left: readonly TerminalStep[];
 }
 
-/** Runs a command until it ends, or until the timeout. */
-export async function runCommand(
+/** Runs a command until it ends, or until the timeout. swarmctl accepts its losses as {@link acceptingLosses} says. */
+export function runCommand(
+  command: string,
+  args: readonly string[],
+  options: CommandOptions = {},
+): Promise<CommandResult> {
+  const run = (all: readonly string[]) => runOnce(command, all, options);
+  if ([command, ...args].some((word) => word.endsWith('/swarmctl'))) return acceptingLosses(args, run, refusalIn);
+  return args[0] === 'node' && args[1] === 'rm' ? removeNode(args, run) : run(args);
+}
+
+/** `docker node rm` has no flag for its losses, so they go into the node's label. */
+async function removeNode(args: readonly string[], run: (args: readonly string[]) => Promise<CommandResult>) {
+  const outcome = await run(args);
+  const ids = printedIds(refusalIn(outcome) ?? '');
+  if (ids === undefined) return outcome;
+  await run(['node', 'update', '--label-add', `com.swarmkit.lose=${ids}`, args.at(-1) ?? '']);
+  return run(args);
+}
+
+export function refusalIn({ code, stderr }: CommandResult): string | undefined {
+  return code === 0 ? undefined : stderr;
+}
+
+async function runOnce(
   command: string,
   args: readonly string[],
   { timeoutMs, stdin, env = {}, cwd }: CommandOptions = {},

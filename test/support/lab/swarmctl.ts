@@ -1,5 +1,6 @@
+import { acceptingLosses } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { World } from '../../../src/cli/swarmctl/program.js';
-import { runCommand, type CommandOptions, type CommandResult } from '../engines/docker-cli.js';
+import { refusalIn, runCommand, type CommandOptions, type CommandResult } from '../engines/docker-cli.js';
 import { REPOSITORY } from '../runner/repository.js';
 import type { Swarmd } from './swarmd.js';
 
@@ -26,7 +27,11 @@ export async function swarmctl(
 let world: World | undefined;
 
 /** Runs a swarmctl command in this process. Use it for polling and repeated commands, as a new process starts slowly. */
-export async function swarmctlInside(args: readonly string[]): Promise<CommandResult> {
+export function swarmctlInside(args: readonly string[]): Promise<CommandResult> {
+  return acceptingLosses(args, runInside, refusalIn);
+}
+
+async function runInside(args: readonly string[]): Promise<CommandResult> {
   // Import on demand, as loading takes time.
   const [{ runSwarmctl }, { processWorld }, { FakeTerminal, UNWRAPPED }] = await Promise.all([
     import('../../../src/cli/swarmctl/commands.js'),

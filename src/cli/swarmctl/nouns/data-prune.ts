@@ -1,14 +1,6 @@
 import { Option } from 'commander';
 
-import {
-  explainStockLeader,
-  minuteText,
-  msFromTimestamp,
-  OldCopySchema,
-  type DataLoss,
-  type OldCopies,
-  type OldCopy,
-} from '../../../api/index.js';
+import { explainStockLeader, OldCopySchema, type DataLoss, type OldCopies, type OldCopy } from '../../../api/index.js';
 import { argv, Code, commandLine, humanSize, isSwarmError, oneLine, SwarmError } from '../../../base/index.js';
 import { resolveReadyNode } from '../../../features/resolve.js';
 import { confirm } from '../confirm.js';
@@ -34,7 +26,7 @@ export function addPruneCommand(noun: Noun): void {
   noun.command(
     {
       usage: 'prune [copies...]',
-      description: 'Delete old copies on any node; without names, spare those with writes of their own for seven days',
+      description: 'Delete old copies on any node; without names, spare those with writes of their own',
       options: [
         new Option('--node <node>', 'only those on this node'),
         new Option('-y, --yes', 'do not prompt for confirmation'),
@@ -79,7 +71,7 @@ function warnOfFailures(session: Session, failures: OldCopies['failures']): void
   session.report.warnOfEach(texts);
 }
 
-/** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named or due. */
+/** Lists the copies, asks, and deletes only those that it has listed. A copy with a warning must be named. */
 async function prune(session: Session, names: readonly string[], flags: PruneFlags): Promise<void> {
   const nodeId = flags.node === undefined ? '' : (await resolveReadyNode(session, flags.node)).id;
   const { copies, gone, failures } = await session.data.listOldCopies({ nodeId }, session.stream).catch(explain);
@@ -90,8 +82,7 @@ async function prune(session: Session, names: readonly string[], flags: PruneFla
   const left = names.filter((name) => !forgotten.some((copy) => copy.name === name));
   if (areNamed && left.length === 0) return;
   const listed = areNamed ? namedCopies(copies, left, flags) : copies;
-  const isChosen = ({ keepReason, warning, isDue }: OldCopy): boolean =>
-    keepReason === '' && (areNamed || warning === '' || isDue);
+  const isChosen = ({ keepReason, warning }: OldCopy): boolean => keepReason === '' && (areNamed || warning === '');
   const chosen = listed.filter(isChosen);
   for (const copy of listed)
     await (isChosen(copy) ? session.report.note(oneLine(deleteLine(session, copy))) : noteKept(session, copy));
@@ -137,7 +128,7 @@ function deleteLine({ clock }: Session, copy: OldCopy): string {
   const size = copy.sizeBytes === undefined ? '' : sizeText(copy);
   const facts = [copy.content, size, ago(copy.since, clock.nowMs())].filter((fact) => fact !== '');
   const line = `delete ${titleOf(copy)} (${facts.join(', ')})`;
-  return copy.warning === '' || copy.sparedUntil !== undefined ? line : `${line}, although ${copy.warning}`;
+  return copy.warning === '' ? line : `${line}, although ${copy.warning}`;
 }
 
 /** @param isAsked whether a question follows. Otherwise the command that returns to the copy would come too late. */
@@ -146,11 +137,10 @@ function lossWith({ loss }: OldCopy, isAsked: boolean): DataLoss | undefined {
 }
 
 function noteKept(session: Session, copy: OldCopy): Promise<void> {
-  const { name, hostname, keepReason, warning, sparedUntil, loss } = copy;
+  const { name, hostname, keepReason, warning, loss } = copy;
   if (keepReason !== '') return session.report.note(oneLine(`keep ${titleOf(copy)}: ${keepReason}`));
-  const until = sparedUntil === undefined ? '' : ` until ${minuteText(msFromTimestamp(sparedUntil))}`;
   return session.report.note(
-    oneLine(`keep ${titleOf(copy)}${until}: ${warning}`),
+    oneLine(`keep ${titleOf(copy)}: ${warning}`),
     ...(loss?.remedyCommand ? [{ text: loss.remedy, command: loss.remedyCommand }] : []),
     { text: 'to delete it anyway', command: commandLine(argv`swarmctl data prune ${name} --node ${hostname}`) },
   );

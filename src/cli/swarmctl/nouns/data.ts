@@ -19,8 +19,10 @@ import {
   planAssignment,
 } from '../../../features/data/client/volumes.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
+import { unnamedLosses } from '../../../specs/losses.js';
 import { confirm } from '../confirm.js';
 import { forEach } from '../each.js';
+import { loseOption, nameLosses, type ConsentFlags } from '../losses.js';
 import type { Program } from '../program.js';
 import { ago } from '../render/human.js';
 import { backupText } from '../render/last-backup.js';
@@ -66,9 +68,8 @@ interface MoveFlags extends WaitFlags {
   readonly stallTimeout?: string;
 }
 
-interface AssignFlags {
+interface AssignFlags extends ConsentFlags {
   readonly node?: string;
-  readonly yes?: boolean;
 }
 
 export function addDataCommands(program: Program): void {
@@ -110,6 +111,7 @@ export function addDataCommands(program: Program): void {
       options: [
         new Option('--node <node>', 'the node whose files to use'),
         new Option('-y, --yes', 'do not prompt for confirmation'),
+        loseOption(),
       ],
     },
     assign,
@@ -213,8 +215,13 @@ async function assign(session: Session, volumes: readonly string[], flags: Assig
   await session.report.notes(notices.filter((notice) => !isWarning(notice)).map(noticeLine));
   await session.report.notices(notices.filter(isWarning));
   await session.report.warnOfLosses(losses);
+  if (unnamedLosses(losses, flags.lose ?? []).some(({ isUncertain }) => !isUncertain)) {
+    const command = commandLine(argv`swarmctl data move ${volumes} --to ${flags.node}`);
+    await session.report.note('data assign copies nothing', { text: 'to take the current files along', command });
+  }
+  const lose = await nameLosses(session, losses, flags);
   await session.report.settle();
   if (flags.yes !== true) await confirm(session, 'Assign?');
-  await assignVolumes(session, request);
+  await assignVolumes(session, { ...request, lose });
   for (const volume of volumes) await session.print(`${volume} is on ${flags.node}`);
 }

@@ -15,15 +15,11 @@ import {
 } from '../../../api/index.js';
 import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
 import { listCopies } from '../../../features/data/client/copies.js';
-import {
-  refusedRemovalAdvice,
-  removalAdvice,
-  removalLosses,
-  type NodeAdvice,
-} from '../../../features/data/client/node-advice.js';
+import { refusedRemovalAdvice, removalAdvice, type NodeAdvice } from '../../../features/data/client/node-advice.js';
 import { memberAdviceFor, volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
+import { loseOption, nameLosses, type ConsentFlags } from '../losses.js';
 import { managerStatusText, nodePage } from '../pages/node.js';
 import { tasksTable } from '../pages/tasks.js';
 import { labelOptions, type Noun, type Program, type World } from '../program.js';
@@ -91,14 +87,14 @@ export function addNodeCommands(program: Program, world: World): void {
       await changeNode(session, given, (spec) => withLabels(spec, flags));
     },
   );
-  noun.command<{ readonly force?: boolean }>(
+  noun.command<RemoveFlags>(
     {
       usage: 'remove <nodes...>',
       aliases: ['rm'],
       description: 'Remove nodes from the cluster',
-      options: [new Option('-f, --force', 'remove even if the node is up')],
+      options: [new Option('-f, --force', 'remove even if the node is up'), loseOption()],
     },
-    (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags.force === true)),
+    (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags)),
   );
 }
 
@@ -129,14 +125,25 @@ async function waitForDemotion(session: Session, names: readonly string[]): Prom
   signal.throwIfAborted();
 }
 
-async function remove(session: Session, given: string, force: boolean): Promise<void> {
+interface RemoveFlags extends ConsentFlags {
+  readonly force?: boolean;
+}
+
+async function remove(session: Session, given: string, flags: RemoveFlags): Promise<void> {
+  const force = flags.force === true;
   const volumes = await volumesOn(session, await resolveNode(session, given));
   const { node } = volumes;
   const willBeRefused = node.managerStatus !== undefined || (!force && node.status?.state === NodeStatus_State.READY);
-  const found = willBeRefused ? undefined : await listCopies(session, {});
-  await session.report.warnOfLosses(removalLosses(node.id, found?.copies ?? []));
+  const found = willBeRefused ? undefined : await listCopies(session, { leavingNodeId: node.id });
+  const { losses = [] } = found ?? {};
+  // Once a loss is named, the way to avoid it would come too late.
+  const shown = losses.map((loss) =>
+    flags.lose?.includes(loss.id) ? { ...loss, remedy: '', remedyCommand: '' } : loss,
+  );
+  await session.report.warnOfLosses(shown);
+  const lose = await nameLosses(session, losses, flags);
   try {
-    await session.control.removeNode({ nodeId: node.id, force }, session.call);
+    await session.control.removeNode({ nodeId: node.id, force, lose }, session.call);
   } catch (error) {
     if (isSwarmError(error, Code.FAILED_PRECONDITION))
       await advise(session, refusedRemovalAdvice(volumes, await memberAdviceFor(session, volumes)));

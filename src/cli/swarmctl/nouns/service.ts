@@ -24,19 +24,18 @@ import {
   refusal,
   SwarmError,
 } from '../../../base/index.js';
+import { lossesOfRemoval } from '../../../features/deployments/client/removal-losses.js';
 import { skippedBy } from '../../../features/jobs/client/cron.js';
 import { checkOneServer } from '../../../features/data/client/second-server.js';
-import { mountsLocalVolumes } from '../../../features/data/model/index.js';
 import { checkServiceChange } from '../../../features/deployments/client/service-checks.js';
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
-import { rollbackWarnings } from '../../../features/deployments/manager/index.js';
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
 import { forEach } from '../each.js';
-import { endingWithLeftDatabases, tellLeftDatabases } from '../left-databases.js';
+import { loseOption, nameLosses, type ConsentFlags } from '../losses.js';
 import { networkNames } from '../names.js';
 import { cronLines, nextRunText } from '../pages/cron.js';
 import { NO_COUNTS, modeName, replicasText, type Counts } from '../pages/replicas.js';
@@ -48,7 +47,7 @@ import { renderPage } from '../render/page.js';
 import type { Column } from '../render/table.js';
 import { resolveService } from '../../../features/resolve.js';
 import { showRoutes } from '../routes.js';
-import { Consent, yesOption, type YesFlag } from '../service/consent.js';
+import { Consent, yesOption } from '../service/consent.js';
 import type { ServiceFlags } from '../service/flags.js';
 import { followService } from '../service/follow.js';
 import { createOptions, listOptions, serviceOptions, updateOptions, WAIT_OPTIONS } from '../service/options.js';
@@ -77,7 +76,7 @@ const COLUMNS: readonly Column[] = [
 /** An example spec that accepts every flag, for checking flags. */
 const ANY_SPEC = create(ServiceSpecSchema, { mode: { case: 'replicated', value: {} } });
 
-type ChangeFlags = WaitFlags & YesFlag;
+type ChangeFlags = WaitFlags & ConsentFlags;
 type UpdateFlags = ServiceFlags & ChangeFlags;
 
 export function addServiceCommands(program: Program): void {
@@ -100,11 +99,11 @@ export function addServiceCommands(program: Program): void {
 }
 
 function addChanges(noun: Noun): void {
-  noun.command<ServiceFlags & WaitFlags>(
+  noun.command<UpdateFlags>(
     {
       usage: 'create',
       description: 'Create a service, and wait until it runs',
-      options: [...serviceOptions(), ...listOptions(), ...createOptions(), ...WAIT_OPTIONS()],
+      options: [...serviceOptions(), ...listOptions(), ...createOptions(), loseOption(), ...WAIT_OPTIONS()],
     },
     (session, _args, flags) => createService(session, flags),
   );
@@ -112,7 +111,7 @@ function addChanges(noun: Noun): void {
     {
       usage: 'update <service>',
       description: 'Update a service, and wait for it to converge',
-      options: [...updateOptions(), ...serviceOptions(), yesOption(), ...WAIT_OPTIONS()],
+      options: [...updateOptions(), ...serviceOptions(), yesOption(), loseOption(), ...WAIT_OPTIONS()],
     },
     (session, [given = ''], flags) => update(session, given, flags),
   );
@@ -120,7 +119,7 @@ function addChanges(noun: Noun): void {
     {
       usage: 'scale <service=replicas...>',
       description: 'Scale replicated services',
-      options: [yesOption(), ...WAIT_OPTIONS()],
+      options: [yesOption(), loseOption(), ...WAIT_OPTIONS()],
     },
     scale,
   );
@@ -128,7 +127,7 @@ function addChanges(noun: Noun): void {
     {
       usage: 'rollback <service>',
       description: 'Roll a service back to its previous spec',
-      options: [yesOption(), ...WAIT_OPTIONS()],
+      options: [yesOption(), loseOption(), ...WAIT_OPTIONS()],
     },
     (session, [given = ''], flags) => rollback(session, given, flags),
   );
@@ -142,16 +141,31 @@ function addChanges(noun: Noun): void {
       return forEach(session, services, (given) => restart(session, given, flags));
     },
   );
-  noun.command(
-    { usage: 'remove <services...>', aliases: ['rm'], description: 'Remove services and their tasks' },
-    (session, services) =>
-      forEach(session, services, async (given) => {
-        const service = await resolveService(session, given);
-        await session.control.removeService({ serviceId: service.id }, session.call);
-        await session.print(given);
-        if (mountsLocalVolumes(service)) await tellLeftDatabases(session, { service: nameOf(service) });
-      }),
+  noun.command<ConsentFlags>(
+    {
+      usage: 'remove <services...>',
+      aliases: ['rm'],
+      description: 'Remove services and their tasks',
+      options: [loseOption()],
+    },
+    remove,
   );
+}
+
+async function remove(session: Session, names: readonly string[], flags: ConsentFlags): Promise<void> {
+  // A name that cannot be resolved is reported in its turn.
+  const found = await Promise.allSettled(names.map((given) => resolveService(session, given)));
+  const losses = await lossesOfRemoval(
+    session,
+    found.flatMap((one) => (one.status === 'fulfilled' ? one.value : [])),
+  );
+  await session.report.warnOfLosses(losses);
+  await nameLosses(session, losses, flags);
+  await forEach(session, names, async (given) => {
+    const service = await resolveService(session, given);
+    await session.control.removeService({ serviceId: service.id }, session.call);
+    await session.print(given);
+  });
 }
 
 function addReaders(noun: Noun): void {
@@ -177,14 +191,15 @@ function addReaders(noun: Noun): void {
   );
 }
 
-async function createService(session: Session, given: ServiceFlags & WaitFlags): Promise<void> {
+async function createService(session: Session, given: UpdateFlags): Promise<void> {
   const flags = await withEnvironment(session, given);
   // Check the flags before asking the cluster.
   newServiceSpec(flags);
   const spec = newServiceSpec(flags, await lookUpReferences(session, flags));
   await checkOneServer(session, spec);
-  await new Consent(session, { yes: true }).require('Create it?', await checkServiceChange(session, { spec }));
-  const { service } = await session.control.createService({ spec }, session.call);
+  const verdict = await checkServiceChange(session, { spec });
+  const lose = await new Consent(session, { ...given, yes: true }).require('Create it?', verdict);
+  const { service } = await session.control.createService({ spec, lose }, session.call);
   if (flags.ports !== undefined) await warnOfPorts(session, service);
   await finish(session, service, 'forward', given);
 }
@@ -256,13 +271,14 @@ function parseScale(desired: string): { readonly name: string; readonly replicas
 async function rollback(session: Session, given: string, flags: ChangeFlags): Promise<void> {
   const service = await resolveService(session, given);
   const verdict = await checkServiceChange(session, { serviceId: service.id, spec: specOf(service), rollback: true });
-  await new Consent(session, flags).require(`Roll ${nameOf(service)} back?`, verdict);
+  const lose = await new Consent(session, flags).require(`Roll ${nameOf(service)} back?`, verdict);
   const reply = await session.control.updateService(
     {
       serviceId: service.id,
       serviceVersion: service.meta?.version,
       spec: specOf(service),
       rollback: UpdateServiceRequest_Rollback.PREVIOUS,
+      lose,
     },
     session.call,
   );
@@ -279,14 +295,13 @@ async function send(
 ): Promise<Service | undefined> {
   await checkOneServer(session, spec, service);
   const verdict = await checkServiceChange(session, { serviceId: service.id, spec });
-  const switches = await rollbackWarnings(session, spec, service);
-  await consent.require(`Update ${nameOf(service)}?`, {
+  const lose = await consent.require(`Update ${nameOf(service)}?`, {
     ...verdict,
-    risks: [...effects, ...verdict.risks, ...switches],
+    risks: [...effects, ...verdict.risks],
   });
   // A stock leader would keep the login of another registry.
   const request = { serviceId: service.id, serviceVersion: service.meta?.version, spec: withOwnLogin(spec, service) };
-  return (await session.control.updateService(request, session.call)).service;
+  return (await session.control.updateService({ ...request, lose }, session.call)).service;
 }
 
 /** Prints the service, then follows its progress unless detached. */
@@ -294,9 +309,7 @@ async function finish(session: Session, service: Service | undefined, aim: Aim, 
   if (service === undefined) throw new SwarmError(Code.INTERNAL, 'the manager answered without a service');
   session.report.warnOfEach(await serviceWarnings(session, service));
   await session.print(session.flags.json ? renderJson(messageJson(ServiceSchema, service)) : service.id);
-  const wait = detach === true ? Promise.resolve() : followService(session, service.id, { aim });
-  const hadVolumes = mountsLocalVolumes({ spec: service.previousSpec }) || mountsLocalVolumes(service);
-  await (hadVolumes ? endingWithLeftDatabases(session, { service: nameOf(service) }, wait) : wait);
+  if (detach !== true) await followService(session, service.id, { aim });
   if (detach !== true && hasHostLabel(service.spec))
     await showRoutes(session, (route) => route.service === nameOf(service));
 }

@@ -8,6 +8,7 @@ import { runCommand, type CommandEvent } from '../../../features/jobs/client/run
 import type { LogTarget } from '../../../features/logs/client/query.js';
 import { readPreview } from '../../../features/previews/client/previews.js';
 import { forEach } from '../each.js';
+import { loseOption, type ConsentFlags } from '../losses.js';
 import { repeatedOption, type Noun, type World } from '../program.js';
 import { eventText, type EventTexts } from '../render/events.js';
 import type { WaitFlags } from '../service/wait-flags.js';
@@ -60,7 +61,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
     joinsStreams: true,
   });
   addRunCommand(noun, world);
-  noun.command<WaitFlags & { readonly volumes?: boolean; readonly toCompose?: boolean; readonly yes?: boolean }>(
+  noun.command<WaitFlags & ConsentFlags & { readonly volumes?: boolean; readonly toCompose?: boolean }>(
     {
       usage: 'remove <stacks...>',
       aliases: ['rm'],
@@ -76,6 +77,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
           'also bring the current data to where docker compose up finds them; shows the steps, and prompts for confirmation',
         ).conflicts('volumes'),
         new Option('-y, --yes', 'with --volumes or --to-compose: do not prompt for confirmation'),
+        loseOption(),
         new Option('--timeout <duration>', 'give up after this time (default: no limit)'),
       ],
     },
@@ -88,7 +90,7 @@ export function addDailyCommands(noun: Noun, world: World): void {
           return removePreview(session, stack);
         }
         if (flags.volumes === true) return removeWithVolumes(session, stack, flags.yes === true);
-        if (flags.toCompose === true) return removeToCompose(session, stack, flags.yes === true);
+        if (flags.toCompose === true) return removeToCompose(session, stack, flags);
         await removeKeepingData(session, stack);
       });
     },

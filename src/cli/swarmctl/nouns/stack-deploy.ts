@@ -1,6 +1,7 @@
 import { Option } from 'commander';
 
 import { readDurationMs } from '../../../base/index.js';
+import { loseOption } from '../losses.js';
 import { repeatedOption, type Noun, type World } from '../program.js';
 import { showValuesOption, WAIT_OPTIONS } from '../service/options.js';
 import type { Session } from '../session.js';
@@ -45,6 +46,7 @@ export function addDeployCommand(noun: Noun, world: World): void {
         ),
         new Option('--with-registry-auth', "send this machine's registry logins to the swarm"),
         new Option('-y, --yes', 'do not prompt for confirmation; required without a terminal'),
+        loseOption(),
         new Option('--replace-running', 'replace a deployment of the stack that still runs, instead of waiting for it'),
         ...WAIT_OPTIONS(),
         new Option('--plan', 'only show what would change, and where tasks would go; builds nothing'),

@@ -22,6 +22,7 @@ import {
 } from '../../../features/deployments/manager/index.js';
 import { deployedBy, isFinished } from '../../../features/stacks/model/index.js';
 import { isStopped } from '../../../specs/stops.js';
+import { loseOption } from '../losses.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
 import { listOption, type Program, type World } from '../program.js';
 import { ago } from '../render/human.js';
@@ -88,6 +89,7 @@ export function addStackCommands(program: Program, world: World): void {
         showValuesOption(),
         new Option('--prune', 'remove services that are not in the revision'),
         new Option('-y, --yes', 'do not prompt after a warning (prompts appear only on a terminal)'),
+        loseOption(),
         ...WAIT_OPTIONS(),
       ],
     },

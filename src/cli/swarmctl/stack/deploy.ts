@@ -9,8 +9,9 @@ import {
 import type { DeployTools } from '../../../features/compose/client/deps.js';
 import { openToolchain } from '../../../features/compose/client/toolchain.js';
 import { describeProject, type FoundProject } from '../../../features/compose/model/found-projects.js';
+import { lossesOfPlan } from '../../../features/deployments/manager/index.js';
 import { agrees, confirm } from '../confirm.js';
-import { tellLeftDatabases } from '../left-databases.js';
+import { nameLosses, tellLossIds, type ConsentFlags } from '../losses.js';
 import { timeoutOf } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
@@ -24,7 +25,7 @@ import { submitAgreed, type SubmitFlags } from './submit.js';
 /** A takeover that runs out of time starts Compose again, and the user must learn whether that has worked. */
 const WAY_BACK_MS = 180_000;
 
-export type DeployFlags = ProjectOptions & SubmitFlags & { readonly backup?: boolean };
+export type DeployFlags = ProjectOptions & SubmitFlags & ConsentFlags & { readonly backup?: boolean };
 
 /** Builds a Compose project, shows the plan, asks, deploys and waits. */
 export async function deployProject(
@@ -44,7 +45,10 @@ export async function deployProject(
   const lastingNotes: string[] = [];
   const review: Review = async (plan, messages, view, isFirst) => {
     await showPlan(session, stack, plan, { ...view, messages, lastingNotes: lastingNotes.splice(0) });
+    if (isOnlyShown(flags)) return tellLossIds(session, lossesOfPlan(plan)).then(() => []);
+    const lose = await nameLosses(session, lossesOfPlan(plan), flags);
     if (asks) await confirm(session, `Deploy ${stack}?`, isFirst ? undefined : 'no service was changed');
+    return lose;
   };
   const stopped = (error: unknown): never => {
     if (!isOnlyShown(flags)) session.report.explain({ interruption: 'stopped; no service was changed' });
@@ -80,8 +84,7 @@ export async function deployProject(
     await (flags.detach === true
       ? session.report.result(CONTINUES, { next: [toFollow(stack)] })
       : followAdoption(session, stack));
-  else if (sent !== undefined)
-    await (flags.detach === true ? tellLeftDatabases(session, { stack }) : followStack(session, sent));
+  else if (sent !== undefined && flags.detach !== true) await followStack(session, sent);
 }
 
 /** A call that has failed may have stopped Compose, and the user must learn what has come of that. */

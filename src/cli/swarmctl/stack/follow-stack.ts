@@ -16,12 +16,12 @@ import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-chec
 import { lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { isPreviewTask } from '../../../specs/labels.js';
-import { endingWithLeftDatabases } from '../left-databases.js';
 import { messageJson, renderJson } from '../render/json.js';
 import { Failure, type Advice } from '../render/report.js';
 import { routeLines } from '../routes.js';
 import type { Session } from '../session.js';
 import { DeploymentView } from './deployment-view.js';
+import { endingWithConflicts } from './ending-with-conflicts.js';
 import { portLines } from './port-lines.js';
 import { expiryLines } from './previews.js';
 
@@ -44,7 +44,7 @@ export async function followStack(session: Session, following: Following, option
       await session.print(renderJson(messageJson(DeploymentSchema, { ...deployment, stackStatus: undefined })));
     if (deployment.state !== Deployment_State.SUCCEEDED) throw await failureOf(session, deployment, view);
   };
-  await endingWithLeftDatabases(session, { stack: deployment.stack }, untilVerdict());
+  await endingWithConflicts(session, deployment.stack, untilVerdict());
   const { stack, origin, revision, urls } = deployment;
   const services = await servicesOf(session, deployment);
   const asRevision = revision === 0 ? '' : `, as revision ${revision}`;

@@ -16,7 +16,9 @@ import {
 } from '../../../features/deployments/client/index.js';
 import { withHeldPorts } from '../../../features/deployments/client/held-ports.js';
 import type { ShownStep } from '../../../features/deployments/client/plan-view.js';
-import { itemName } from '../../../features/deployments/manager/index.js';
+import { itemName, lossesOfPlan } from '../../../features/deployments/manager/index.js';
+import { LOSE_LABEL } from '../../../specs/losses.js';
+import { tellLossIds } from '../losses.js';
 import type { Session } from '../session.js';
 import { showPlan } from './show-plan.js';
 import { noteWriter } from './submit.js';
@@ -49,6 +51,7 @@ export async function planFiles(
     { ...plan, steps },
     { messages: [...messages, ...warnings], showValues, adapt: withoutRetry },
   );
+  await tellLossIds(session, lossesOfPlan(plan), `${LOSE_LABEL}=`);
 }
 
 /** The docker command leaves a network as it is, whatever the file says. */

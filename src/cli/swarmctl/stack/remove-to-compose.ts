@@ -9,12 +9,13 @@ import {
 import { Code, counted, isSwarmError, oneLine, refusal, SwarmError } from '../../../base/index.js';
 import { startLine } from '../../../features/adoption/client/compose-start.js';
 import { confirm } from '../confirm.js';
+import { nameLosses, type ConsentFlags } from '../losses.js';
 import { moveAndShow } from '../nouns/data-move.js';
 import type { Session } from '../session.js';
 import { removeAndShow, removeKeepingData, wayBack } from './remove.js';
 
 /** Shows the plan, asks, brings the data to the project's node while the stack serves, and then removes the stack. */
-export async function removeToCompose(session: Session, stack: string, isConfirmed: boolean): Promise<void> {
+export async function removeToCompose(session: Session, stack: string, flags: ConsentFlags): Promise<void> {
   const plan = await checkedPlan(session, stack);
   const { nodeId, hostname, placeholders, deliveries, volumes } = plan;
   const { services } = await session.control.listServices({}, session.call);
@@ -28,7 +29,8 @@ export async function removeToCompose(session: Session, stack: string, isConfirm
   );
   await report.warnOfLosses(plan.losses);
   for (const warning of [...plan.unseen, ...plan.notes, ...plan.variableWarnings]) report.warn(warning);
-  if (!isConfirmed) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
+  await nameLosses(session, plan.losses, flags);
+  if (flags.yes !== true) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
   const lines: string[] = [];
   let finished: FinishHandbackResponse;
   try {

@@ -15,19 +15,18 @@ import { serviceChanges } from '../../../features/deployments/manager/index.js';
 import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
-import { tellLeftDatabases } from '../left-databases.js';
+import { nameLosses, tellLossIds, type ConsentFlags } from '../losses.js';
 import type { WaitFlags } from '../service/wait-flags.js';
 import type { Session } from '../session.js';
 import { followStack } from './follow-stack.js';
 import { briefWarnings, changesText, rowLines, shortName } from './plan-summary.js';
 import { noteWriter } from './submit.js';
 
-export interface RollbackFlags extends WaitFlags {
+export interface RollbackFlags extends WaitFlags, ConsentFlags {
   readonly to?: string;
   readonly plan?: boolean;
   readonly showValues?: boolean;
   readonly prune?: boolean;
-  readonly yes?: boolean;
 }
 
 /** Shows the leader's plan, asks if it has risks, rolls back and waits. */
@@ -38,17 +37,22 @@ export async function rollBack(
   world: OrderDeps,
 ): Promise<void> {
   const request = { stack, revision, prune: flags.prune === true };
-  if (flags.plan === true) return show(session, await awaitRollbackPlan(session, request), flags);
-  let asks = false;
-  const agree = async (planned: PlannedRollback): Promise<void> => {
+  if (flags.plan === true) {
+    const planned = await awaitRollbackPlan(session, request);
     await show(session, planned, flags);
+    return tellLossIds(session, planned.losses);
+  }
+  let asks = false;
+  const agree = async (planned: PlannedRollback): Promise<readonly string[]> => {
+    await show(session, planned, flags);
+    const lose = await nameLosses(session, planned.losses, flags);
     asks ||= planned.risks.length > 0 && flags.yes !== true && session.terminal.isInputTyped;
     if (asks) await confirm(session, `Roll ${stack} back?`);
+    return lose;
   };
   const submission = { ...request, order: await newOrder(session, world), agree };
   const deployment = await submitRollback(session, submission, submitNotes(noteWriter(session), stack));
-  if (flags.detach === true) return tellLeftDatabases(session, { stack });
-  return followStack(session, followingRecord(session, deployment));
+  if (flags.detach !== true) await followStack(session, followingRecord(session, deployment));
 }
 
 /** Throws if the leader would refuse it. */

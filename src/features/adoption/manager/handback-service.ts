@@ -1,8 +1,10 @@
 import {
   create,
+  DataLoss_Fate,
   Handbacks,
   nameOf,
   NodeVolumeSchema,
+  type DataLoss,
   type Delivery,
   type FinishHandbackRequest,
   type HandbackOrder,
@@ -11,13 +13,14 @@ import {
 import { argv, commandLine, invalid, isSwarmError, refusal } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
+import { withLossId } from '../../../specs/losses.js';
 import { removeResource, type ReadTransaction } from '../../../store/index.js';
 import { askNodes } from '../../data/manager/ask-nodes.js';
 import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { recordAfterForgetting, nodeName } from '../../data/manager/rules.js';
 import { nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
-import { asideName, dataRecord, dataResourceName, departureOn } from '../../data/model/index.js';
+import { asideName, dataRecord, dataResourceName, departureOn, stateOfVolume } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, missingFileWarnings, withCopiesChecked } from './handback-checks.js';
@@ -40,7 +43,9 @@ export function handbackService(data: SharedData): BoundService {
         await requestHandback(plan, { deliveries, placeholders, dryRun: true }, data, signal);
         const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
         const notes = [...plan.notes, ...(await missingFileWarnings(plan, data.deps, signal))];
-        return { ...(await withCopiesChecked(stack, plan, data, signal)), variableWarnings, notes };
+        const checked = await withCopiesChecked(stack, plan, data, signal);
+        const losses = data.deps.store.view((tx) => checked.losses.map((loss) => identified(tx, loss)));
+        return { ...checked, losses, variableWarnings, notes };
       } catch (error) {
         if (!isSwarmError(error) || signal.aborted) throw error;
         return { ...plan, refusals: [error.message] };
@@ -189,4 +194,9 @@ function deliveredLine({ volume, to }: Delivery, aside: string | undefined): str
       ? `${to.value} has the current files`
       : `copied volume ${volume} to ${to.value}, and kept both`;
   return aside === undefined ? done : `${done}; the earlier files are in volume ${aside}`;
+}
+
+/** The user must name what Compose will not see. A copy that is set aside only makes room for the current files. */
+function identified(tx: ReadTransaction, loss: DataLoss): DataLoss {
+  return loss.fate === DataLoss_Fate.SET_ASIDE ? loss : withLossId(loss, stateOfVolume(tx, loss.name));
 }

@@ -370,9 +370,9 @@ describe('the files of a project', () => {
 });
 
 /** Deploys a project with the service `db`. Returns the notes, and its volumes and the label that ties it to them. */
-async function deployDb(service: object, volumes = {}) {
+async function deployDb(service: object, volumes = {}, flags = '') {
   answers['config'] = config({ db: { image: 'store', ...service } }, volumes);
-  const { code, err } = await world.run('stack deploy shop --yes --detach --verbose');
+  const { code, err } = await world.run(`stack deploy shop --yes --detach --verbose ${flags}`);
   expect(code, err).toBe(0);
   const { annotations, task } = world.service().spec ?? {};
   const mounts = containerOfSpec(task)?.mounts.filter(({ type }) => type === Mount_Type.VOLUME);
@@ -450,11 +450,11 @@ describe('the VOLUME of an image', () => {
     }
 
     it.each([
-      ['stays with the deployed image', {}, NAMED],
-      ['is no longer mounted', NEXT, []],
-    ])('%s', async (_what, service, mounts) => {
+      ['stays with the deployed image', {}, NAMED, ''],
+      ['is no longer mounted, once the user names that loss', NEXT, [], '--lose PRINTED'],
+    ])('%s', async (_what, service, mounts, flags) => {
       await putDropped();
-      expect((await deployDb(service)).mounts).toMatchObject(mounts);
+      expect((await deployDb(service, {}, flags)).mounts).toMatchObject(mounts);
     });
 
     it('comes back with an image that declares it again', async () => {

@@ -16,6 +16,7 @@ import {
   type StackPlan,
 } from '../../../api/index.js';
 import { listOf, refusal } from '../../../base/index.js';
+import { lossIds, withLossId } from '../../../specs/losses.js';
 import { directoryMounts } from '../../data/model/index.js';
 import {
   emptyStack,
@@ -27,7 +28,7 @@ import {
 } from '../../deployments/client/index.js';
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
-import { lossWarnings } from '../../deployments/manager/index.js';
+import { lossesOfPlan } from '../../deployments/manager/index.js';
 import { readPreview } from '../../previews/client/previews.js';
 import { checkPreviewFlag } from '../../previews/model/renewal.js';
 import type { BuiltImages } from '../model/builds.js';
@@ -66,6 +67,7 @@ import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
 import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
 import { withInputLabels } from './unchanged-image.js';
+import { unsetVariableLosses } from './unset-variables.js';
 import { variableUses } from './variable-uses.js';
 
 /** The flags of `swarmctl stack deploy` for a Compose project. */
@@ -98,14 +100,22 @@ interface ProjectPlan {
   readonly items: readonly StackItem[];
   /** The client's own warnings and notes, which are shown with the leader's plan. */
   readonly messages: readonly Notice[];
+  /** The ids of the leader's losses that the client knows to be none. */
+  readonly disproved: readonly string[];
 }
 
 /**
  * A callback that shows a plan to the user, and throws unless the plan may be carried out.
  * @param messages the client's own warnings and notes, to be shown with the leader's plan.
  * @param isFirst false if the project was planned again, as after a concurrent change of the stack.
+ * @returns the ids of the losses that the user has named.
  */
-export type Review = (plan: StackPlan, messages: readonly Notice[], view: PlanView, isFirst: boolean) => Promise<void>;
+export type Review = (
+  plan: StackPlan,
+  messages: readonly Notice[],
+  view: PlanView,
+  isFirst: boolean,
+) => Promise<readonly string[]>;
 
 /** The project to deploy, and the callbacks that talk to the user. */
 export interface ProjectRequest extends Pick<ProjectDeps, 'offerTakeover'> {
@@ -218,14 +228,14 @@ async function agreeOn(
   const isPushed = [...images.values()].some((image) => !isSwarmImage(image));
   const reviewed = await plan(deps, translated, finder);
   await reportData(deps, translated, reviewed.items);
-  await review(
+  const named = await review(
     withImageCauses(reviewed.planned.plan, project.name, built),
     [...reviewed.messages, ...(await pushNotes(images, finder))],
     viewOf(translated),
     isFirst,
   );
   await deliverImages(deps, { stack: project.name, images, steps: reviewed.planned.plan.steps, deployTarget }, finder);
-  const { planned, items, messages } = isPushed ? await plan(deps, translated, finder) : reviewed;
+  const { planned, items, messages, disproved } = isPushed ? await plan(deps, translated, finder) : reviewed;
   if (isPushed && (await reviewed.planned.isOutdated())) throw new PlanOutdated(project.name);
   const isNew = ({ text }: Notice): boolean => !reviewed.messages.some((shown) => shown.text === text);
   if (isPushed) await report({ kind: 'replanned', messages: messages.filter(isNew) });
@@ -236,7 +246,7 @@ async function agreeOn(
     await fetchImages(deps, translated, items, planned.plan);
     await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
   }
-  return { planned, claims: claimsByNode(translated) };
+  return { planned, claims: claimsByNode(translated), lose: [...named, ...disproved] };
 }
 
 /**
@@ -311,6 +321,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const { items, messages } = await projectItems(deps, { stack, file, deployTarget, find, loginFor });
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
   const variables = await variableUses(deps, translated);
+  const unset = await unsetVariableLosses(deps, variables.uses, deployTarget);
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -320,37 +331,34 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs),
       flags.largeFiles,
     ),
-    variableSources: { files: translated.opened.envFiles, uses: variables.uses },
+    variableSources: { files: translated.opened.envFiles, uses: variables.uses, shellNames: unset.shellNames },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
   const deployed = deployTarget.services.filter(({ spec }) => stackOf(spec) === stack);
   const obstacles = [...planned.plan.obstacles, ...takeoverObstacles(translated, planned.plan)];
   let steps = withoutBoundDirectories(planned.plan.steps, specs, translated);
+  const stillLost = lossIds(lossesOfPlan({ ...planned.plan, steps }));
+  const disproved = lossIds(lossesOfPlan(planned.plan)).filter((id) => !stillLost.includes(id));
   const unshared = deps.services === undefined ? [] : unsharedValues(specs, steps, { project, deployed });
   if (deps.services !== undefined) {
     obstacles.push(...neededServices(specs, steps, { stack, deployed, all: Object.keys(project.services) }));
     steps = steps.filter(({ action, reason }) => action !== PlannedStep_Action.KEEP || reason !== '');
   }
-  steps = withLosses(steps, [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)]);
-  const replaced = new Set([
-    ...specs.map((spec) => nameOf({ spec })),
-    ...steps.flatMap(({ action, name }) => (action === PlannedStep_Action.REMOVE ? name : [])),
-  ]);
-  const before = deployed.flatMap(({ spec }) => spec ?? []);
-  const after = [...specs, ...before.filter((spec) => !replaced.has(nameOf({ spec })))];
-  // A stock leader does not warn of lost data, so the client adds the warnings that the plan lacks.
-  const risks = steps.flatMap((step) => step.risks);
-  const losses = lossWarnings(before, after, 'deployment').filter((text) => !risks.includes(text));
+  const left = [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)];
+  const identified = (loss: DataLoss): DataLoss => withLossId(loss, planned.plan.basis);
+  // A preview is made to be thrown away.
+  steps = withLosses(steps, [...(deps.isPreview ? left : left.map(identified)), ...unset.losses.map(identified)]);
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
+    disproved,
     messages: [
       ...messages,
       ...variables.notes,
       ...notes,
       ...(steps.some((step) => step.losses.length > 0) ? absentFileNotes(translated) : []),
-      ...[...translated.warnings, ...losses, ...unshared].map(warningNotice),
+      ...[...translated.warnings, ...unshared].map(warningNotice),
     ],
   };
 }

@@ -46,7 +46,8 @@ export async function knownVariables(
   // stored variables.
   const deployments = isAdmin ? [] : await readDeployments(connection, stack);
   const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
-  if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) return { variables: [], files: sources?.files ?? [] };
+  if (!(sources?.hasStored ?? last?.order?.hasStoredVariables))
+    return { variables: [], files: sources?.files ?? [], shellNames: sources?.shellNames ?? [] };
   // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error.
   if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
   throw stockLeaderRefusal(`read the stored variables of ${stack}`);

@@ -8,10 +8,14 @@ import type { Connection } from '../../connection.js';
  */
 export async function listCopies(
   { data, call }: Pick<Connection, 'data' | 'call'>,
-  { volumes = [], directories = [] }: Partial<Record<'volumes' | 'directories', readonly string[]>>,
+  {
+    volumes = [],
+    directories = [],
+    leavingNodeId = '',
+  }: Partial<Record<'volumes' | 'directories', readonly string[]>> & { readonly leavingNodeId?: string },
 ): Promise<ListCopiesResponse | undefined> {
   try {
-    return await data.listCopies({ volumes: [...volumes], directories: [...directories] }, call);
+    return await data.listCopies({ volumes: [...volumes], directories: [...directories], leavingNodeId }, call);
   } catch (error) {
     if (isSwarmError(error, Code.UNIMPLEMENTED) || isSwarmError(error, Code.PERMISSION_DENIED)) return undefined;
     throw error;

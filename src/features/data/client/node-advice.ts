@@ -1,14 +1,6 @@
-import {
-  CopyCause,
-  DataLoss_Fate,
-  shownNodeName,
-  type DataCopy,
-  type DataLoss,
-  type DataVolume,
-  type MemberAdvice,
-} from '../../../api/index.js';
+import { shownNodeName, type DataVolume, type MemberAdvice } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { lossOf, moveCommand, nodeTrouble } from '../model/index.js';
+import { moveCommand, nodeTrouble } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
 /** Lines about a node's volumes, and then what the user can do. */
@@ -45,18 +37,6 @@ export function refusedRemovalAdvice({ node, recorded }: NodeVolumes, members: M
   if (members !== undefined) return { lines: [loss], remedies: remediesOf(members) };
   const first = nodeTrouble(node) === 'down' ? 'bring it back, and run' : 'run';
   return { lines: [`${loss}: first ${first} ${moveLine(recorded)}`], remedies: [] };
-}
-
-/**
- * The writes that leave the swarm with a node. If the node is down, a copy that a move may have left there is not
- * reported, because nothing suggests that it has changed.
- */
-export function removalLosses(nodeId: string, copies: readonly DataCopy[]): readonly DataLoss[] {
-  const isHarmless = ({ isSeen, isOutdated, departure }: DataCopy): boolean =>
-    !isSeen && isOutdated && (departure?.cause === CopyCause.MOVE || departure?.cause === CopyCause.UNKNOWN);
-  return copies
-    .filter((copy) => copy.nodeId === nodeId && !isHarmless(copy))
-    .flatMap((copy) => lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'leaves the swarm with that node') ?? []);
 }
 
 /** What the removal of a node has meant for its volumes, and how to get the files back. */

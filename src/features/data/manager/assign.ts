@@ -18,6 +18,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
+import { checkLossesNamed, withLossId } from '../../../specs/losses.js';
 import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lossesOfFellows } from '../model/fellow-volumes.js';
@@ -32,10 +33,11 @@ import {
   isAt,
   lossesOfDirectories,
   lossOf,
-  whenNodeReturns,
   recordAfterScaling,
+  stateOfVolume,
   tasksOfVolume,
   wasRemoved,
+  whenNodeReturns,
   withCopyLeft,
   withCurrentDeparted,
   withLastUse,
@@ -75,9 +77,15 @@ export async function assign(
     notices.push(plainNotice(text));
     if (isMarked) outdated.add(target.volume);
   }
+  // A deployment claims only volumes that no task has used, and a restore is its own consent.
+  const isChoice = request.dryRun || (!request.keepOutdated && request.restoredFrom === '');
+  // The search waits for a lost node until that counts as down, so the warnings are made after it.
+  const { copies } = isChoice ? await deps.copies.find({ volumes }, URGENT_SEARCH, signal) : { copies: [] };
+  const lossesIn = (tx: ReadTransaction): DataLoss[] => {
+    const state = [nodeId, ...volumes.toSorted().map((volume) => stateOfVolume(tx, volume))].join();
+    return lossesOf(tx, volumes, copies, { nodeId, outdated }).map((loss) => withLossId(loss, state));
+  };
   if (request.dryRun) {
-    // The search waits for a lost node until that counts as down, so the warnings are made after it.
-    const { copies } = await deps.copies.find({ volumes }, URGENT_SEARCH, signal);
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
     notices.push(...deps.store.view((tx) => sharedNodeWarnings(tx, nodeId, volumes)).map(warningNotice));
@@ -86,11 +94,10 @@ export async function assign(
       const warnings = deps.store.view((tx) => successorWarnings(tx, volume, copies, { nodeId, name: volume }));
       notices.push(...warnings.map(warningNotice));
     }
-    return responseWith(
-      notices,
-      deps.store.view((tx) => lossesOf(tx, volumes, copies, { nodeId, outdated })),
-    );
+    return responseWith(notices, deps.store.view(lossesIn));
   }
+  // Before the stamps, which make the chosen copies the current ones.
+  if (isChoice) checkLossesNamed(deps.store.view(lossesIn), request.lose);
   const sights = new Map<string, VolumeSight | undefined>();
   for (const target of targets)
     sights.set(target.volume, await target.stampIfAble(request.keepOutdated ? undefined : ''));

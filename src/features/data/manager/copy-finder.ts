@@ -48,7 +48,7 @@ export const FULL_SEARCH: Patience = { listMs: 30_000, detailsMs: 30 * MINUTE_MS
 export const URGENT_SEARCH: Patience = { listMs: 10_000, detailsMs: 5_000, reusesDetails: false };
 
 export interface CopyQuery
-  extends Partial<Readonly<Record<keyof Omit<ListCopiesRequest, `$${string}`>, readonly string[]>>> {
+  extends Partial<Readonly<Record<keyof Pick<ListCopiesRequest, 'volumes' | 'directories'>, readonly string[]>>> {
   /** Only this node looks at the files of its copies. Empty: all do. */
   readonly detailsNodeId?: string;
 }

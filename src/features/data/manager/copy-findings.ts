@@ -1,10 +1,13 @@
 import { CopyCause, DataCopy_Kind, type DataCopy, type DataRecord, type Finding } from '../../../api/index.js';
-import { argv, remedy, type Remedy } from '../../../base/index.js';
+import { argv, HOUR_MS, remedy, type Remedy } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { departedMs } from '../model/found-copies.js';
 import { copiesOf, nodeTrouble } from '../model/index.js';
 import { otherMemberOn } from './member-moves.js';
-import { returnCommand, SPARED_MS } from './old-copy-rules.js';
+import { returnCommand } from './old-copy-rules.js';
+
+/** How long the doctor mentions a copy that a restore has left. `data ls` lists it until it is pruned. */
+const NOTED_MS = 7 * 24 * HOUR_MS;
 
 /**
  * Finds the copies that a restore has left on another node, which is ready. Such a node was mostly down during the
@@ -16,8 +19,7 @@ export function newerCopyFindings(tx: ReadTransaction, record: DataRecord, nowMs
     const { volume, kind, nodeId, hostname, departure, content } = copy;
     const sinceMs = departedMs(copy) ?? -Infinity;
     const isLeftByRestore = kind === DataCopy_Kind.VOLUME && departure?.cause === CopyCause.RESTORE;
-    if (!isLeftByRestore || nowMs >= sinceMs + SPARED_MS || nodeTrouble(tx.get('node', nodeId)) !== undefined)
-      return [];
+    if (!isLeftByRestore || nowMs >= sinceMs + NOTED_MS || nodeTrouble(tx.get('node', nodeId)) !== undefined) return [];
     return {
       id: `data-copy:${volume}:${nodeId}`,
       severity: 'note',

@@ -19,9 +19,10 @@ import {
 } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { removeResource } from '../../../store/index.js';
-import { dataResourceName, nodeTrouble, putDataRecord } from '../model/index.js';
+import { dataRecords, dataResourceName, nodeTrouble, putDataRecord } from '../model/index.js';
 import { assign } from './assign.js';
 import { volumeChecksService } from './checks.js';
+import { lossesWithNode } from './node-losses.js';
 import { VolumeLocks } from './volume-locks.js';
 import { CopyFinder, forClients, FULL_SEARCH, QUICK_SEARCH } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -67,6 +68,14 @@ export class DataServer implements Component {
     this.#listing = new DataListing(this.#deps);
   }
 
+  /** What the removal of a node would lose. No node is asked in a swarm without recorded volumes. */
+  async lossesWithNode(nodeId: string, signal: AbortSignal): Promise<readonly DataLoss[]> {
+    const { store } = this.#deps;
+    if (store.view(dataRecords).length === 0) return [];
+    const { copies } = await this.#copies.find({}, QUICK_SEARCH, signal);
+    return store.view((tx) => lossesWithNode(tx, nodeId, copies));
+  }
+
   async run(signal: AbortSignal): Promise<void> {
     try {
       await runTogether(signal, [
@@ -94,7 +103,7 @@ export class DataServer implements Component {
   }
 
   service(): BoundService {
-    const { store, clock } = this.#deps;
+    const { store } = this.#deps;
     return bindService(Data, {
       listData: async (request, { signal }) => {
         const [volumes, found] = await Promise.all([
@@ -109,17 +118,18 @@ export class DataServer implements Component {
         const copies = Map.groupBy(found.copies.map(forClients), ({ volume }) => volume);
         return {
           volumes: volumes.map((volume) => ({ ...volume, copies: copies.get(volume.name) ?? [] })),
-          oldCopies: store.view((tx) => oldCopiesIn(tx, found, '', clock.nowMs())),
+          oldCopies: store.view((tx) => oldCopiesIn(tx, found, '')),
           memberAdvice: advice,
         };
       },
       listCopies: async (request, { signal }) => {
         const { copies, failures } = await this.#copies.find(request, QUICK_SEARCH, signal);
-        return { copies: copies.map(forClients), failures: [...failures] };
+        const losses = store.view((tx) => lossesWithNode(tx, request.leavingNodeId, copies));
+        return { copies: copies.map(forClients), failures: [...failures], losses };
       },
       listOldCopies: async ({ nodeId }, { signal }) => {
         const found = await this.#copies.find({ detailsNodeId: nodeId }, FULL_SEARCH, signal);
-        const { copies, failures } = store.view((tx) => oldCopiesIn(tx, found, nodeId, clock.nowMs()));
+        const { copies, failures } = store.view((tx) => oldCopiesIn(tx, found, nodeId));
         return { copies, failures, gone: store.view((tx) => goneCopies(tx, found, nodeId)) };
       },
       pruneData: async (request, { signal }) => {

@@ -1,6 +1,5 @@
 /** Local volumes that tasks stay with: the Data service, moves, and findings. */
 export { dataFindings } from './findings.js';
-export { databasesLeftBy } from './left-databases.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
 export { successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';

@@ -18,7 +18,6 @@ import {
   checkOf,
   cleanPath,
   dataRecord,
-  dataRecords,
   dataResourceName,
   homeName,
   lastServer,
@@ -28,16 +27,13 @@ import {
   volumeInSlot,
   volumePattern,
   volumePatterns,
-  VolumeUsers,
   withUses,
   writtenDirectories,
+  type VolumeUsers,
 } from '../model/index.js';
 
-/**
- * The texts about a database that no server uses any more. `isMeant` says that the user has probably intended this, as
- * by removing the stack. The finding is then a note instead of a warning.
- */
-type Description = Pick<Finding, 'what' | 'why' | keyof Remedy> & { readonly isMeant: boolean };
+/** The texts about a database that no server uses any more. */
+type Description = Pick<Finding, 'what' | 'why' | keyof Remedy>;
 
 /** A database that no server uses any more, and what has become of the service that last did. */
 interface UnusedDatabase {
@@ -51,7 +47,7 @@ interface UnusedDatabase {
   readonly users: VolumeUsers;
 }
 
-/** The finding for a volume whose database no server uses any more. */
+/** The note about a volume whose database no server uses any more. A user has removed its server, or named that loss. */
 export function leftFinding(
   tx: ReadTransaction,
   record: DataRecord,
@@ -60,11 +56,10 @@ export function leftFinding(
 ): Finding | undefined {
   const unused = unusedDatabaseIn(tx, record, users);
   if (unused === undefined) return undefined;
-  const { isMeant, ...description } = describe(tx, unused);
   return {
-    ...description,
+    ...describe(tx, unused),
     id: `data-left:${record.volume}`,
-    severity: isMeant ? 'note' : 'warning',
+    severity: 'note',
     code: 'data-left',
     subject: record.volume,
     sinceMs: nowMs,
@@ -75,19 +70,9 @@ export function leftFinding(
 export function leftDatabase(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): LeftDatabase | undefined {
   const unused = unusedDatabaseIn(tx, record, users);
   if (unused === undefined) return undefined;
-  const { what, why, action, isMeant } = describe(tx, unused);
+  const { what, why, action } = describe(tx, unused);
   const { service, stack } = unused.server;
-  return create(LeftDatabaseSchema, { service, stack, isMeant, text: `${what}: ${why}. ${capitalized(action)}` });
-}
-
-/**
- * The databases that the service has served, and would no longer use with this spec. The spec need not be stored yet.
- */
-export function databasesLeftBy(tx: ReadTransaction, service: Service): readonly LeftDatabase[] {
-  const users = new VolumeUsers([...tx.find('service', by.all()).filter(({ id }) => id !== service.id), service]);
-  return dataRecords(tx)
-    .filter((record) => lastServer(record)?.service === nameOf(service))
-    .flatMap((record) => leftDatabase(tx, record, users) ?? []);
+  return create(LeftDatabaseSchema, { service, stack, text: `${what}: ${why}. ${capitalized(action)}` });
 }
 
 /**
@@ -110,7 +95,7 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
   const { volume } = record;
   const place = `volume ${volume} on ${homeName(record, tx.get('node', record.nodeId))}`;
   const forget = argv`swarmctl data forget ${volume}`;
-  const kept = { what: `${place} keeps the database of ${server.service}`, isMeant: true };
+  const kept = { what: `${place} keeps the database of ${server.service}` };
   if (service === undefined && (server.stack === '' || !users.hasStack(server.stack))) {
     const why = `${server.stack === '' ? 'that service' : `stack ${server.stack}`} was removed, and the files stay`;
     return {
@@ -132,9 +117,9 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
   if (earlierPlace !== undefined) {
     const why = `it is back on ${earlierPlace}, and what it wrote meanwhile is only in ${volume}`;
     const copy = `to copy that out, mount ${volume} in a second database service`;
-    return { what, why, ...remedy(copy, goBackAdvice(tx, unused, 'to use it again'), drop), isMeant: false };
+    return { what, why, ...remedy(copy, goBackAdvice(tx, unused, 'to use it again'), drop) };
   }
-  return { what, why: reasonOf(unused), ...remedy(goBackAdvice(tx, unused, 'to go back'), drop), isMeant: false };
+  return { what, why: reasonOf(unused), ...remedy(goBackAdvice(tx, unused, 'to go back'), drop) };
 }
 
 /** The volume or directory that the service has now, if it has also had it before the volume that it has left. */

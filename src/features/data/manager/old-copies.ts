@@ -25,12 +25,12 @@ import { RemoteVolume } from './remote-volume.js';
  * The old copies among all copies.
  * @param onlyNodeId limits the list to one node, unless it is empty.
  */
-export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId: string, nowMs: number): OldCopies {
+export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId: string): OldCopies {
   const isWanted = ({ nodeId }: { readonly nodeId: string }): boolean => onlyNodeId === '' || nodeId === onlyNodeId;
   const earlierNodeIds = new Set(dataRecords(tx).flatMap((record) => record.earlierNodeIds));
   return create(OldCopiesSchema, {
     copies: [...Map.groupBy(found.copies, ({ volume }) => volume).values()]
-      .flatMap((copies) => oldCopiesAmong(tx, copies, nowMs))
+      .flatMap((copies) => oldCopiesAmong(tx, copies))
       .filter(isWanted)
       .sort((a, b) => compareTexts(a.name, b.name) || compareTexts(a.hostname, b.hostname)),
     failures: found.failures
@@ -62,7 +62,7 @@ export async function deleteOldCopy(
   deps: DataDeps & { readonly locks: VolumeLocks },
   signal: AbortSignal,
 ): Promise<void> {
-  const { store, clock, locks, log } = deps;
+  const { store, locks, log } = deps;
   if (!isVolumeName(name)) throw invalid('volume: must be a name, not a path');
   const place = { name, nodeId };
   const volume = baseName(place);
@@ -80,7 +80,7 @@ export async function deleteOldCopy(
   const instances = listed.map((one) => (one === instance ? { ...one, details } : one));
   store.view((tx) => {
     const copies = copiesOf(tx, volume, { instances, answeredNodeIds: answers.answeredNodeIds });
-    const copy = oldCopiesAmong(tx, copies, clock.nowMs()).find((one) => isAt(one, place));
+    const copy = oldCopiesAmong(tx, copies).find((one) => isAt(one, place));
     if (copy === undefined) throw refusal('it is not an old copy');
     if (copy.keepReason !== '') throw refusal(copy.keepReason);
     if (copy.warning !== '' && copy.warning !== acceptedWarning) throw refusal(copy.warning);

@@ -5,17 +5,15 @@ import {
   create,
   DataCopy_Kind,
   DataLoss_Fate,
-  msFromTimestamp,
   nameOf,
   NAMESPACE_LABEL,
   OldCopySchema,
-  timestampFromMs,
   VolumeTrouble,
   type DataCopy,
   type DataRecord,
   type OldCopy,
 } from '../../../api/index.js';
-import { argv, commandLine, HOUR_MS, type Argv } from '../../../base/index.js';
+import { argv, commandLine, type Argv } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
@@ -38,9 +36,6 @@ import {
 } from '../model/index.js';
 import { nodeName, withCompanions } from './rules.js';
 
-/** How long `data prune` without names spares a copy that has writes of its own. */
-export const SPARED_MS = 7 * 24 * HOUR_MS;
-
 /** What the rules need to know about the volume of a copy. */
 interface VolumeFacts {
   readonly record: DataRecord | undefined;
@@ -53,14 +48,14 @@ interface VolumeFacts {
  * Describes the old copies among the copies of one volume, and says of each whether it may be deleted. An old copy is
  * one that a node has, that no task uses, and that the swarm has a part in.
  */
-export function oldCopiesAmong(tx: ReadTransaction, copies: readonly KnownCopy[], nowMs: number): readonly OldCopy[] {
+export function oldCopiesAmong(tx: ReadTransaction, copies: readonly KnownCopy[]): readonly OldCopy[] {
   const record = copies[0] && dataRecord(tx, copies[0].volume);
   const facts = {
     record,
     hasCurrent: copies.some(({ standing }) => standing === CopyStanding.CURRENT),
     hasLatest: copies.some((copy) => (record ? isIntactCurrent(copy, record) : copy.isSeen && !copy.isOutdated)),
   };
-  return copies.filter((copy) => isOldCopy(copy, facts)).map((copy) => describe(tx, copy, facts, nowMs));
+  return copies.filter((copy) => isOldCopy(copy, facts)).map((copy) => describe(tx, copy, facts));
 }
 
 /** The command that makes tasks use the copy again. Undefined if there is none. */
@@ -111,13 +106,12 @@ function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolea
   return instance.labels[NAMESPACE_LABEL] === record.stack || DATA_MOVE_LABEL in instance.labels;
 }
 
-function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowMs: number): OldCopy {
+function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts): OldCopy {
   const { name, nodeId, hostname, content, stack, sizeBytes, standing, departure } = copy;
   const doubt = lastCopyDoubt(tx, copy, facts) ?? ownerDoubt(tx, copy);
   const command = wasLeftWithItsWrites(copy) ? returnCommand(tx, copy) : undefined;
   const advice = command && { text: 'to return to it', command: commandLine(command) };
   const loss = lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted', advice);
-  const sparedUntilMs = doubt === undefined && loss !== undefined ? sparedUntil(copy) : undefined;
   const holds = standing === CopyStanding.OWN_WRITES ? `it has ${content}, and no other copy has` : `it has ${content}`;
   return create(OldCopySchema, {
     name,
@@ -132,7 +126,6 @@ function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowM
     keepReason: keepReasonOf(tx, copy, facts.record) ?? '',
     warning: doubt ?? (loss === undefined ? '' : holds),
     loss,
-    ...(sparedUntilMs !== undefined && { sparedUntil: timestampFromMs(sparedUntilMs), isDue: nowMs >= sparedUntilMs }),
   });
 }
 
@@ -140,16 +133,6 @@ function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts, nowM
 function wasLeftWithItsWrites({ standing, departure, isOutdated }: KnownCopy): boolean {
   if (standing !== CopyStanding.UNKNOWN) return standing === CopyStanding.OWN_WRITES;
   return departure?.mayBeUnchanged === true || (departure?.cause === CopyCause.UNKNOWN && !isOutdated);
-}
-
-/**
- * Undefined for a copy that is spared for ever, because it is unknown when it got its last writes. A copy on a node
- * that was down counts from when that node was told, because nobody could have fetched its files before.
- */
-function sparedUntil(copy: KnownCopy): number | undefined {
-  const { kind, departure, instance } = copy;
-  if (departure?.at === undefined || (kind !== DataCopy_Kind.ASIDE && !wasLeftWithItsWrites(copy))) return undefined;
-  return Math.max(msFromTimestamp(departure.at), msFromTimestamp(instance?.outdatedAt ?? departure.at)) + SPARED_MS;
 }
 
 /** Why the copy must not be deleted, even on request; undefined if it may. */

@@ -13,6 +13,7 @@ import {
   type Departure,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
+import { dataRecord } from './data-records.js';
 import { RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 
 const CONTENTS: Readonly<Record<CopyCause, string>> = {
@@ -80,4 +81,11 @@ export function whenNodeReturns(tx: ReadTransaction, ...copies: readonly DataCop
     ({ nodeId, hostname }) => `${hostname} ${tx.get('node', nodeId) === undefined ? 'has joined again' : 'is back'}`,
   );
   return `when ${[...new Set(returns)].sort().join(' and ')}`;
+}
+
+/** The state for the id of a loss that is about a volume. It changes whenever the volume gets another place or other files. */
+export function stateOfVolume(tx: ReadTransaction, volume: string): string {
+  const { nodeId = '', formerCopies = [] } = dataRecord(tx, volume) ?? {};
+  const departures = formerCopies.map((former) => `${former.nodeId} ${msFromTimestamp(former.departure?.at)}`);
+  return [nodeId, ...departures.sort()].join();
 }

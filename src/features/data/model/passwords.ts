@@ -6,20 +6,20 @@ const PASSWORD_VARIABLE = /(PASSWORD|PASSWD|PASSPHRASE|(^|_)(PASS|SECRET|TOKEN)|
 
 /** Finds a password in a URL, or after a flag or key such as `--requirepass` or `password=`. */
 const EMBEDDED_PASSWORD =
-  /:\/\/[^:/@\s]{0,99}:([^@\s]{1,256})@|(?:--requirepass[ =]|password=)["']?([^\s"';&]{1,256})/gi;
+  /:\/\/[^:/@\s]{0,99}:([^@\s]{1,256})@|(?:--requirepass[ =](?!--)|password=)["']?([^\s"';&]{1,256})/gi;
 
 /** Values that are not passwords: those of switches such as `ALLOW_EMPTY_PASSWORD`, and shell references like `$X`. */
 const NO_PASSWORD = /^(|[01]|yes|no|true|false|\$\w+|\$[{(].*)$/i;
 
 /** The name under which a password is listed if it is in the command, and not in a variable. */
-const COMMAND = 'command';
+export const COMMAND = 'command';
 
 /** Whether the name says that a variable is for a database, as `DB_PASSWORD` and `DATABASE_URL` do. */
 export function isForDatabase(variable: string): boolean {
   return /(^|_)(DB|PG)|DATABASE|POSTGRES|SQL|MARIA|MONGO/i.test(variable);
 }
 
-export function isPasswordVariable(name: string): boolean {
+function isPasswordVariable(name: string): boolean {
   return PASSWORD_VARIABLE.test(name);
 }
 

@@ -34,7 +34,7 @@ export interface PlannedRollback {
   readonly basis: string;
   /** Warnings about what the rollback may break, such as a service that would mount another volume than now. */
   readonly risks: readonly string[];
-  /** The copies of volumes that it leaves behind. Their texts are among the risks too. */
+  /** What it loses. Their texts are among the risks too. */
   readonly losses: readonly DataLoss[];
   /** Why the rollback would be refused. Empty if it would be accepted. */
   readonly obstacle: string;

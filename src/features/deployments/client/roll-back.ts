@@ -1,12 +1,13 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
+import { checkLossesNamed } from '../../../specs/losses.js';
 import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
-import { PlanOutdated, reportingLoss, untilPlanHolds, type SubmitEvent } from './submit.js';
+import { PlanOutdated, reportingLoss, untilPlanHolds, withOption, type SubmitEvent } from './submit.js';
 
 interface RollbackSubmission extends RollbackRequest {
   readonly order: DeploymentOrder;
-  /** Throws unless the user agrees to the plan. */
-  readonly agree: (planned: PlannedRollback) => Promise<void>;
+  /** Throws unless the user agrees to the plan. Returns the ids of the losses that the user has named. */
+  readonly agree: (planned: PlannedRollback) => Promise<readonly string[]>;
 }
 
 /**
@@ -28,8 +29,9 @@ export function submitRollback(
 ): Promise<Deployment> {
   return untilPlanHolds(async () => {
     const planned = await awaitRollbackPlan(connection, request);
-    await agree(planned);
-    const sending = withRetries(connection, () => planned.send(order, planned.basis));
+    const lose = [...(await agree(planned))];
+    checkLossesNamed(planned.losses, lose, withOption);
+    const sending = withRetries(connection, () => planned.send({ ...order, lose }, planned.basis));
     const outcome = await reportingLoss(connection, sending, report);
     // A rollback replaces a running deployment, so the leader is never busy.
     if (outcome.case !== 'accepted') throw new PlanOutdated(request.stack);

@@ -16,7 +16,7 @@ export interface ServiceVerdict {
   readonly obstacles: readonly string[];
   /** Warnings that the user must see before the change is sent. */
   readonly risks: readonly string[];
-  /** The copies of volumes that the change leaves behind. Their texts are among the risks too. */
+  /** What the change loses. Their texts are among the risks too. */
   readonly losses?: readonly DataLoss[];
 }
 

@@ -9,8 +9,10 @@ import {
   SwarmError,
   type Random,
 } from '../../../base/index.js';
+import { checkLossesNamed, parseLossIds } from '../../../specs/losses.js';
 import { ManagerSilent, pollBy, type Connection, type Report } from '../../connection.js';
 import { deployedBy, isInTheWay } from '../../stacks/model/index.js';
+import { lossesOfPlan } from '../manager/index.js';
 import type { Following } from './follow.js';
 import type { PlannedDeployment } from './planned-deployment.js';
 import { readDeployments } from './records.js';
@@ -48,6 +50,8 @@ export interface VolumeClaim {
 export interface Agreed {
   readonly planned: PlannedDeployment;
   readonly claims?: readonly VolumeClaim[];
+  /** The ids of the losses that the user has named. */
+  readonly lose?: readonly string[] | undefined;
 }
 
 /** What `submitDeployment` needs to plan a stack, ask the user and deploy. */
@@ -146,7 +150,9 @@ export async function submitDeployment(
   const assigned = new Map<string, string>();
   let deadlineMs = Infinity;
   const attempt = async (isFirst: boolean): Promise<Following> => {
-    const { planned, claims = [] } = await agree(isFirst);
+    const { planned, claims = [], lose = [] } = await agree(isFirst);
+    // The leader checks too, but it does not know what only the client has found, and a stock leader knows nothing.
+    checkLossesNamed(lossesOfPlan(planned.plan), lose, withOption);
     if (isFirst || asks) deadlineMs = connection.timeLimit.deadlineMs(timeoutMs);
     for (let isClaimed = false; ; isClaimed = true) {
       if (!takeOver) await awaitTurn(connection, stack, deadlineMs, report);
@@ -159,7 +165,11 @@ export async function submitDeployment(
           for (const volume of claim.volumes) assigned.set(volume, claim.node);
         }
       }
-      const outcome = await reportingLoss(connection, planned.deploy({ ...order, snapshots }, takeOver), report);
+      const outcome = await reportingLoss(
+        connection,
+        planned.deploy({ ...order, snapshots, lose: [...lose] }, takeOver),
+        report,
+      );
       if (outcome.case === 'accepted') return { deployment: outcome.value, reread: planned.reread, deadlineMs };
       if (outcome.case === 'outdated') throw new PlanOutdated(stack);
       await sleep(clock, POLL_PERIOD_MS, signal);
@@ -171,6 +181,11 @@ export async function submitDeployment(
     for (const [volume, node] of assigned) await report({ kind: 'volume-stays-assigned', volume, node });
     throw error;
   }
+}
+
+/** How a program names losses. A command has refused them before, when it showed its plan. */
+export function withOption(ids: string): string {
+  return `repeat the call with the option lose: ${JSON.stringify(parseLossIds(ids))}`;
 }
 
 export async function assignClaim(

@@ -1,12 +1,15 @@
 import { nameOf, stackOf, type PlannedSlot, type Service, type ServiceSpec } from '../../../api/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
-import { DATA_KIND } from '../../data/model/index.js';
+import { argv, commandLine } from '../../../base/index.js';
+import { checkLossesNamed, LOSE_LABEL } from '../../../specs/losses.js';
+import { sameTaskSpec } from '../../../specs/task-dirty.js';
+import { type ReadTransaction } from '../../../store/index.js';
 import { withCurrentNames } from '../../secret-versions/manager/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
+import { changesLabels } from './checks/outages.js';
 import { findRevision, requestedRollback } from './history/stack-requests.js';
 import { rollbackChanges } from './history/stack-rollback.js';
-import type { Change } from './checks/change.js';
-import { checkChange, verdictOf } from './checks/checks.js';
+import { changeTo, type Change } from './checks/change.js';
+import { checkChange, lossesOfChange, verdictOf } from './checks/checks.js';
 
 /** A request to create, update or roll back one service, with the service as it is and as it would be stored. */
 interface ServiceRequest {
@@ -20,26 +23,43 @@ interface ServiceRequest {
 
 /** Runs the checks of `checks/checks.ts` on a request to create, update or roll back one service. */
 export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest): ReturnType<typeof verdictOf> {
+  return verdictOf(checkChange(changeOfRequest(tx, request)));
+}
+
+/** Refuses such a request unless it names all that it loses. */
+export function checkServiceLosses(tx: ReadTransaction, request: ServiceRequest, named: readonly string[]): void {
+  if (!mayLose(request)) return;
+  const rollBack = commandLine(argv`swarmctl service rollback ${nameOf(request.after)}`);
+  checkLossesNamed(lossesOfChange(changeOfRequest(tx, request)), named, (ids) =>
+    // The docker command takes no label together with a rollback.
+    request.rollback
+      ? `run ${rollBack} --lose ${ids}`
+      : `give the service the label ${LOSE_LABEL}=${ids} in this change`,
+  );
+}
+
+/** The checks read all services, which the creation and the scaling of a service outside stacks are spared. */
+function mayLose({ before, after }: ServiceRequest): boolean {
+  if (stackOf(after.spec) !== undefined) return true;
+  if (before === undefined) return false;
+  return (
+    changesLabels({ name: nameOf(after), old: before, next: after }) ||
+    !sameTaskSpec(before.spec?.task, after.spec?.task)
+  );
+}
+
+function changeOfRequest(tx: ReadTransaction, request: ServiceRequest): Change {
   const restored = restoredByLabel(tx, request);
-  const written = restored ?? [request.after];
-  const names = new Set(written.map(nameOf));
-  const before = tx.find('service', by.all());
   const requestedKind = request.rollback ? 'rollback' : 'update';
-  const change: Change = {
-    kind: restored === undefined ? requestedKind : 'stack rollback',
-    stack: stackOf(request.after.spec),
-    before,
-    after: [...before.filter((service) => !names.has(nameOf(service))), ...written],
-    written: names,
-    tx,
-    facts: {
-      resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
-      tasks: written.flatMap(({ id }) => tx.find('task', by.service(id))),
-      nodes: [...tx.find('node', by.all())],
-    },
+  return {
+    ...changeTo(
+      tx,
+      restored === undefined ? requestedKind : 'stack rollback',
+      stackOf(request.after.spec),
+      restored ?? [request.after],
+    ),
     forecasts: new Map([[nameOf(request.after), { slots: request.slots, placedLate: 0 }]]),
   };
-  return verdictOf(checkChange(change));
 }
 
 /**

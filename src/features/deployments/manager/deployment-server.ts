@@ -18,6 +18,7 @@ import {
 import { Code, invalid, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
+import { checkLossesNamed } from '../../../specs/losses.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
 import { planVerb } from '../../stops/manager/requests.js';
 import type { Verb } from '../../stops/model/verbs.js';
@@ -26,7 +27,7 @@ import type { Rehearsal, Rehearse, StackAutomation } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
 import { Intake, type IntakeResult } from './intake.js';
 import { planRollback } from './plan-rollback.js';
-import { planStack, refusalOf, type DesiredStack } from './plan-stack.js';
+import { lossesOfPlan, planStack, refusalOf, type DesiredStack } from './plan-stack.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 import { replaceTasks } from './write-service.js';
 
@@ -36,11 +37,11 @@ import { replaceTasks } from './write-service.js';
 const STACK_BYTES_MAX = 64 * 2 ** 20;
 
 /**
- * The most characters in the `account` and `commit` of a client's request (`DeploymentOrder`), and in its list of
- * backup snapshots. Every record stores them.
+ * The most characters in the `account` and `commit` of a client's request (`DeploymentOrder`), and in its lists of
+ * backup snapshots and of losses. Every record stores them.
  */
 const ORDER_TEXT_MAX = 200;
-const SNAPSHOTS_TEXT_MAX = 20_000;
+const ORDER_LIST_MAX = 20_000;
 
 export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
@@ -93,11 +94,7 @@ export class DeploymentServer implements Component {
         outcome: await this.#deploy(await joinMessages(requests), signal),
       }),
       planRollback: (request, { signal }) => this.#planRollback(request, signal),
-      rollbackStack: async (request, { signal }) => {
-        checkOrder(request.order);
-        await this.#deps.readBarrier(signal);
-        return { outcome: await this.#intake.rollBack(request, signal) };
-      },
+      rollbackStack: async (request, { signal }) => ({ outcome: await this.#rollBack(request, signal) }),
       stopStack: (request, { signal }) => this.#apply('stop', request, signal),
       startStack: (request, { signal }) => this.#apply('start', request, signal),
       restartStack: (request, { signal }) => this.#apply('restart', request, signal),
@@ -152,15 +149,27 @@ export class DeploymentServer implements Component {
     const knownAnswer = () => store.view((tx) => this.#intake.knownAnswer(tx, request));
     const answerBeforePlan = knownAnswer();
     if (answerBeforePlan !== undefined) return answerBeforePlan;
-    const refusal = refusalOf(await this.#plan(request, signal));
+    const plan = await this.#plan(request, signal);
     signal.throwIfAborted();
-    const deploy = () => this.#intake.deploy(request, signal);
-    if (refusal === undefined) return around?.(request, deploy, signal) ?? deploy();
-    // The plan was refused, perhaps only because the stack changed during planning. If it has changed, answer
-    // `outdated` or `busy` instead of the refusal, so that the client plans again.
+    // The plan may be refused only because the stack changed during planning. If it has changed, answer `outdated` or
+    // `busy` instead of the refusal, so that the client plans again.
     const answerAfterPlan = knownAnswer();
-    if (answerAfterPlan === undefined) throw refusal;
-    return answerAfterPlan;
+    if (answerAfterPlan !== undefined) return answerAfterPlan;
+    const refusal = refusalOf(plan);
+    if (refusal !== undefined) throw refusal;
+    checkLossesNamed(lossesOfPlan(plan), request.order?.lose ?? []);
+    // The basis ties the write to the state whose losses were checked.
+    const deploy = () => this.#intake.deploy({ ...request, basis: plan.basis }, signal);
+    return around?.(request, deploy, signal) ?? deploy();
+  }
+
+  async #rollBack(request: RollbackStackRequest, signal: AbortSignal): Promise<IntakeResult> {
+    checkOrder(request.order);
+    const { losses, basis } = await this.#planRollback(request, signal);
+    const known = this.#deps.store.view((tx) => this.#intake.knownAnswer(tx, { ...request, takeOver: true }));
+    if (known !== undefined) return known;
+    checkLossesNamed(losses, request.order?.lose ?? []);
+    return this.#intake.rollBack({ ...request, basis }, signal);
   }
 
   async #planRollback(request: RollbackStackRequest, signal: AbortSignal): Promise<RollbackPlan> {
@@ -198,8 +207,9 @@ function checkOrder(order: DeploymentOrder | undefined): void {
   if (!/^[a-z0-9]{1,64}$/.test(order?.id ?? '')) {
     throw invalid('order.id: must be 1 to 64 lowercase letters and digits');
   }
-  if (JSON.stringify(order?.snapshots ?? {}).length > SNAPSHOTS_TEXT_MAX) {
-    throw invalid(`order.snapshots: must have at most ${SNAPSHOTS_TEXT_MAX} characters in all`);
+  for (const field of ['snapshots', 'lose'] as const) {
+    if (JSON.stringify(order?.[field] ?? {}).length <= ORDER_LIST_MAX) continue;
+    throw invalid(`order.${field}: must have at most ${ORDER_LIST_MAX} characters in all`);
   }
   for (const field of ['account', 'commit'] as const) {
     const text = order?.[field] ?? '';

@@ -1,8 +1,8 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
 export { basisOf } from './basis.js';
 export { firstStartSecretWarnings } from './checks/first-start-variables.js';
-export { lossWarnings } from './checks/losses.js';
-export { checkServiceRequest } from './check-service.js';
+export { lostMajorities } from './checks/member-changes.js';
+export { checkServiceLosses, checkServiceRequest } from './check-service.js';
 export { needsForecast } from './checks/stranded.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';
 export type { Rehearsal } from './deps.js';
@@ -17,13 +17,12 @@ export {
   type Stack,
 } from './history/read-stacks.js';
 export { serviceChanges, servicePairs, type ServicePair } from './history/revision-changes.js';
-export { rollbackWarnings } from './history/rollback-warnings.js';
 export { stackFindings } from './history/stack-findings.js';
 export { goBackIfWanted } from './history/stack-requests.js';
 export { rollbackChanges } from './history/stack-rollback.js';
 export type { RollbackChanges } from './history/stack-revision.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
-export { planStack, refusalOf } from './plan-stack.js';
+export { lossesOfPlan, planStack, refusalOf } from './plan-stack.js';
 export { hasSameLabels, networkObstacle } from './write-network.js';
 export { desiredServiceOf } from './write-service.js';

@@ -9,6 +9,7 @@ import {
   PlannedStepSchema,
   StackPlanSchema,
   withDetail,
+  type DataLoss,
   type DeclaredStack,
   type PlannedStep,
   type StackItem,
@@ -194,4 +195,8 @@ export function refusalOf({ steps, obstacles }: StackPlan): SwarmError | undefin
   const loss = `no node can take the replacements of the running tasks of ${stranded.join(', ')}: ${remedy}`;
   const reasons = [...refused, ...obstacles, ...(stranded.length > 0 ? [loss] : [])];
   return reasons.length === 0 ? undefined : refusal(`nothing was changed: ${reasons.join('. ')}`);
+}
+
+export function lossesOfPlan({ steps }: StackPlan): readonly DataLoss[] {
+  return steps.flatMap(({ losses }) => losses);
 }

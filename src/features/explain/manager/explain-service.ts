@@ -3,12 +3,13 @@ import { timingSafeEqual } from 'node:crypto';
 import {
   create,
   Explain,
-  PlanServiceResponseSchema,
   nameOf,
+  PlanServiceResponseSchema,
   serviceNetworks,
   taskState,
   unlessInternal,
   type NodeVerdict,
+  type PlannedSlot,
   type PlanServiceResponse,
   type Service,
 } from '../../../api/index.js';
@@ -63,6 +64,13 @@ export class ExplainServer {
     });
   }
 
+  /** Where the new tasks would go. Empty if the checks of the change need not know that. */
+  async forecast(desired: DesiredService, signal: AbortSignal): Promise<readonly PlannedSlot[]> {
+    const { store, review, needsForecast } = this.#deps;
+    const { before, after } = store.view((tx) => review(tx, desired));
+    return needsForecast(before, after) ? (await this.plan(desired, signal)).slots : [];
+  }
+
   /** The plan as text, for clients that can only show an error. */
   async planText(desired: DesiredService, signal: AbortSignal): Promise<string> {
     return planText(shownPlan(await this.#checkedPlan(desired, signal)));
@@ -75,10 +83,10 @@ export class ExplainServer {
   }
 
   async #check(desired: DesiredService, signal: AbortSignal, known?: PlanServiceResponse) {
-    const { store, review, check, needsForecast } = this.#deps;
+    const { store, review, check } = this.#deps;
     const { before, after } = store.view((tx) => review(tx, desired));
-    const plan = known ?? (needsForecast(before, after) ? await this.plan(desired, signal) : undefined);
-    const request = { before, after, requested: desired.spec, rollback: desired.rollback, slots: plan?.slots ?? [] };
+    const slots = known?.slots ?? (await this.forecast(desired, signal));
+    const request = { before, after, requested: desired.spec, rollback: desired.rollback, slots };
     return store.view((tx) => check(tx, request));
   }
 

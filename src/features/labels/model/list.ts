@@ -1,4 +1,5 @@
 import { ABILITY_LABEL_PREFIX, ATTACHMENT_LABEL_PREFIX } from '../../../api/index.js';
+import { LOSE_LABEL } from '../../../specs/losses.js';
 import { alerts } from '../../alerts/feature.js';
 import { automation } from '../../automation/feature.js';
 import { backups } from '../../backups/feature.js';
@@ -63,6 +64,7 @@ export const LABELS: ReadonlyMap<string, Label> = new Map<string, Label>([
   ...LOWER_FEATURES.flatMap(({ labels = {} }) => Object.entries(labels)),
   // The features that read this list declare their labels here.
   [PLAN_LABEL, { deploy: 'free', place: 'service', example: 'true' }],
+  [LOSE_LABEL, { deploy: 'free', place: 'service' }],
   [DEFAULTS_LABEL, { deploy: 'free', place: 'service' }],
   // Nodes write these.
   [FAILURES_LABEL, { deploy: 'admin' }],

@@ -1,6 +1,8 @@
 import { NodeRole, NodeStatus_State, shownNodeName } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
+import { lossIds } from '../../../specs/losses.js';
 import { withRetries } from '../../connection.js';
+import { unlessUnknown } from '../../leader-abilities.js';
 import type { AddContext, TakeStep } from './add-checks.js';
 import type { Facts, RestoredSwarm } from './machine.js';
 import { waitUntilClear } from './steps.js';
@@ -53,8 +55,10 @@ export async function removeFormerManagers(
     const { id: nodeId, role, status } = node;
     if (!restored.formerManagerIds.includes(nodeId) || role === NodeRole.MANAGER) continue;
     if (restored.isKept && status?.state === NodeStatus_State.READY) continue;
-    await step({ kind: 'removing manager', name: shownNodeName(node) }, () =>
-      control.removeNode({ nodeId, force: true }, call),
-    );
+    await step({ kind: 'removing manager', name: shownNodeName(node) }, async () => {
+      // To restore a swarm is to give up its former managers. Their volumes keep their records, for a restore.
+      const found = await connection.data.listCopies({ leavingNodeId: nodeId }, call).catch(unlessUnknown);
+      return control.removeNode({ nodeId, force: true, lose: lossIds(found?.losses ?? []) }, call);
+    });
   }
 }

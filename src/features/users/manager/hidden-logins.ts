@@ -33,7 +33,10 @@ export function withHiddenLogins(control: ControlClient, guard: Guard): ControlC
   const calls = Object.entries({
     ...control,
     createService: (request, options) =>
-      control.createService({ spec: withStoredLogin(guard, create(ServiceSpecSchema, request.spec)) }, options),
+      control.createService(
+        { ...request, spec: withStoredLogin(guard, create(ServiceSpecSchema, request.spec)) },
+        options,
+      ),
     updateService: (request, options) => {
       const spec = withStoredLogin(guard, create(ServiceSpecSchema, request.spec), request.serviceId);
       return control.updateService({ ...request, spec }, options);

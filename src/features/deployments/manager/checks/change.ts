@@ -6,7 +6,8 @@ import {
   type StoreSnapshot,
   type Task,
 } from '../../../../api/index.js';
-import type { ReadTransaction } from '../../../../store/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { DATA_KIND } from '../../../data/model/index.js';
 
 /**
  * How services are changed. `update` and `rollback` are about one service. `update` includes creating, scaling and
@@ -56,7 +57,7 @@ export interface Problem {
   readonly isCertain?: boolean;
   /** How many running tasks would stop without a replacement. */
   readonly stranded?: number;
-  /** The copy of a volume that the change leaves behind. `text` is then the text of this loss. */
+  /** What the change loses. `text` is then the text of this loss. `checkChange` adds its id. */
   readonly loss?: DataLoss;
 }
 
@@ -66,6 +67,24 @@ export interface WrittenService {
   /** The service before the change. Undefined if it is new. */
   readonly old: Service | undefined;
   readonly next: Service;
+}
+
+/** The change that would write these services into the store. It has no forecasts. */
+export function changeTo(
+  tx: ReadTransaction,
+  kind: ChangeKind,
+  stack: string | undefined,
+  services: readonly Service[],
+): Change {
+  const written = new Set(services.map(nameOf));
+  const before = tx.find('service', by.all());
+  const after = [...before.filter((service) => !written.has(nameOf(service))), ...services];
+  const facts = {
+    resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
+    tasks: services.flatMap(({ id }) => tx.find('task', by.service(id))),
+    nodes: [...tx.find('node', by.all())],
+  };
+  return { kind, stack, before, after, written, tx, facts, forecasts: new Map() };
 }
 
 /** Pairs each service that the change declares with its version before the change. */
@@ -95,4 +114,8 @@ export function forecastsOf(
 
 export function isRollback(kind: ChangeKind): boolean {
   return kind === 'stack rollback' || kind === 'rollback';
+}
+
+export function problemWith(service: string, loss: DataLoss): Problem {
+  return { service, text: loss.text, loss };
 }

@@ -2,9 +2,12 @@ import { isQuotedIn, type DataLoss } from '../../../../api/index.js';
 import { fullNetworks } from '../full-networks.js';
 import type { Change, Problem, ChangeKind } from './change.js';
 import { firstStartVariables } from './first-start-variables.js';
+import { identified } from './loss-ids.js';
 import { losses } from './losses.js';
+import { otherMajorVersions } from './major-versions.js';
 import { weakGroups } from './members.js';
 import { missingObjects } from './missing-objects.js';
+import { asOutages, changesLabels } from './outages.js';
 import { clientPasswords, sharedPasswords, unsavedPasswords } from './passwords.js';
 import { secondServers } from './second-servers.js';
 import { stoppedDependencies } from './stopped-dependencies.js';
@@ -19,6 +22,8 @@ interface Check {
    * or a scaling often ends an outage, and scripts rely on these commands to succeed.
    */
   readonly refuses: readonly ChangeKind[];
+  /** Whether its problems may have losses. These refuse every kind of change that does not name them. */
+  readonly findsLosses?: true;
 }
 
 /**
@@ -28,17 +33,18 @@ interface Check {
 export const CHECKS = {
   'missing object': { find: missingObjects, refuses: ['rollback'] },
   'second server': { find: secondServers, refuses: ['deployment', 'update', 'rollback'] },
-  'Traefik name': { find: traefikClashes, refuses: ['deployment'] },
+  'Traefik name': { find: asOutages(traefikClashes, changesLabels), refuses: ['deployment'], findsLosses: true },
   'full network': { find: overfilledNetworks, refuses: ['deployment'] },
-  'no node': { find: strandedTasks, refuses: ['deployment'] },
+  'no node': { find: asOutages(strandedTasks), refuses: ['deployment'], findsLosses: true },
   'stopped dependency': { find: stoppedDependencies, refuses: ['deployment'] },
-  'weak group': { find: weakGroups, refuses: ['deployment'] },
-  loss: { find: losses, refuses: [] },
+  'weak group': { find: weakGroups, refuses: ['deployment'], findsLosses: true },
+  loss: { find: losses, refuses: [], findsLosses: true },
+  'major version': { find: otherMajorVersions, refuses: [], findsLosses: true },
   'unsaved password': { find: unsavedPasswords, refuses: [] },
   'shared password': { find: sharedPasswords, refuses: [] },
   'client password': { find: clientPasswords, refuses: [] },
   'database password': { find: firstStartVariables, refuses: [] },
-  volume: { find: changedVolumes, refuses: [] },
+  volume: { find: changedVolumes, refuses: [], findsLosses: true },
 } as const satisfies Record<string, Check>;
 
 export type CheckName = keyof typeof CHECKS;
@@ -54,10 +60,18 @@ export function checkChange(change: Change): readonly CheckResult[] {
   return (Object.entries(CHECKS) as [CheckName, Check][]).flatMap(([check, { find, refuses }]) =>
     find(change).map((problem) => ({
       ...problem,
+      ...(problem.loss && { loss: identified(change, problem.service, problem.loss) }),
       check,
       refuses: problem.isCertain === true && refuses.includes(change.kind),
     })),
   );
+}
+
+/** Runs only the checks that find losses. */
+export function lossesOfChange(change: Change): readonly DataLoss[] {
+  return Object.values<Check>(CHECKS)
+    .flatMap(({ find, findsLosses }) => (findsLosses ? find(change) : []))
+    .flatMap(({ service, loss }) => (loss === undefined ? [] : identified(change, service, loss)));
 }
 
 /**

@@ -94,7 +94,7 @@ function problemOf(change: Change, next: Service, { directory, target }: Written
   const copy = create(DataCopySchema, { kind: DataCopy_Kind.DIRECTORY, name: directory, hostname, content });
   const isStillMounted = writtenDirectories(next.spec).some((one) => one.directory === directory);
   const remedy = isStillMounted ? `let it run on ${hostname}` : `mount it as before: ${directory}:${target}`;
-  const advice: LossAdvice = rollbackAdvice(change, service) ?? { text: `to keep it, ${remedy}`, command: '' };
+  const advice: LossAdvice = rollbackAdvice(change) ?? { text: `to keep it, ${remedy}`, command: '' };
   const loss = lossOf(copy, DataLoss_Fate.LEFT_BEHIND, `${service} continues without it`, advice);
   return loss === undefined ? [] : { service, text: loss.text, loss };
 }

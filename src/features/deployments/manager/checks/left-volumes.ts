@@ -1,5 +1,4 @@
 import { containerOfSpec, isJob, Mount_Type, nameOf, stackOf, type Service } from '../../../../api/index.js';
-import { argv, commandLine } from '../../../../base/index.js';
 import { isDeclared } from '../../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
 import {
@@ -21,7 +20,7 @@ import {
 } from '../../../data/model/index.js';
 import { folderVolumesOf } from '../../../data/model/sent-files.js';
 import { folderOfAnyStack } from '../../../folders/model/folder-names.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { isRollback, writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 
 /** A service, and the service that does its work after the change. The two differ if it is renamed. */
@@ -31,8 +30,8 @@ export interface Succession {
 }
 
 /**
- * Finds the volumes that a service has written to, and without which it continues: it gets another volume or none, and no
- * other service mounts them. A service that is removed, or that loses replicas, starts no task on other files.
+ * Finds the volumes that a service has written to, and without which it continues: it gets another volume, or it gets none
+ * and no other service mounts them. A service that is removed, or that loses replicas, starts no task on other files.
  */
 export function leftVolumes(change: Change): readonly Problem[] {
   const changed = successions(change).filter(({ old, next }) => old !== next && plainMounts(old).length > 0);
@@ -40,10 +39,19 @@ export function leftVolumes(change: Change): readonly Problem[] {
   const users = new VolumeUsers(change.after.filter(keepsRunning));
   const losses = changed.flatMap((succession) =>
     writtenVolumes(change, succession)
-      .filter((volume) => users.of(volume).length === 0)
+      .filter((volume) => users.of(volume).length === 0 || isReplaced(change, succession, volume))
       .flatMap((volume) => lossesOf(change, succession, volume)),
   );
   return [...new Map(losses.map((one) => [`${one.loss?.name} ${one.loss?.hostname}`, one])).values()];
+}
+
+/** Whether the service gets other files in place of the volume. It is no help then that a second service mounts it. */
+function isReplaced({ tx, facts }: Change, { old, next }: Succession, volume: string): boolean {
+  const owner = dataRecord(tx, volume)?.stack ?? '';
+  // The service was only a guest on the volume of another stack.
+  if (owner !== '' && owner !== stackOf(old.spec)) return false;
+  if (old.id !== next.id || new VolumeUsers([next]).of(volume).length > 0) return false;
+  return volumeSwitches(old, next.spec, facts).some(({ oldVolume }) => slotOfVolume(oldVolume, volume) !== undefined);
 }
 
 /**
@@ -123,7 +131,7 @@ function lossesOf(change: Change, { old, next }: Succession, volume: string): re
   }
   const { volume: pattern, target = '' } =
     plainMounts(old).find((mount) => slotOfVolume(mount.volume, volume) !== undefined) ?? {};
-  const advice = adviceFor(change, service, pattern ?? volume);
+  const advice = adviceFor(change, pattern ?? volume);
   const switches = old.id === next.id ? volumeSwitches(old, next.spec, facts) : [];
   const { directory } = writtenDirectories(next.spec).find((one) => one.target === cleanPath(target)) ?? {};
   const instead = directory === undefined ? 'continues without it' : `changes to ${directory} of its node`;
@@ -133,14 +141,15 @@ function lossesOf(change: Change, { old, next }: Succession, volume: string): re
     .map((loss) => ({ service, text: loss.text, loss }));
 }
 
-/** The command that undoes the update of one service. Undefined for other changes. */
-export function rollbackAdvice({ kind }: Change, service: string): LossAdvice | undefined {
-  if (kind !== 'update') return undefined;
-  return { text: 'to return to it', command: commandLine(argv`swarmctl service rollback ${service}`) };
+/** How a rollback keeps the current mounts. Undefined for other changes. */
+export function rollbackAdvice({ kind }: Change): LossAdvice | undefined {
+  if (!isRollback(kind)) return undefined;
+  return { text: 'to keep it, deploy the earlier version with the current mounts', command: '' };
 }
 
-function adviceFor(change: Change, service: string, pattern: string): LossAdvice | undefined {
-  if (change.kind !== 'deployment') return rollbackAdvice(change, service);
+function adviceFor(change: Change, pattern: string): LossAdvice {
+  if (change.kind !== 'deployment')
+    return rollbackAdvice(change) ?? { text: 'to keep it, mount it as before', command: '' };
   const place = folderOfAnyStack(pattern) === undefined ? "the volume's key" : 'the folder in x-swarmkit-folders';
   return { text: `to keep it, mount it as before, or write "name: ${pattern}" under ${place}`, command: '' };
 }

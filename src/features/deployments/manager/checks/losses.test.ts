@@ -1,32 +1,111 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
-import { create, ServiceSpecSchema } from '../../../../api/index.js';
-import { lossWarnings } from './losses.js';
+import { create, Mount_Type, NAMESPACE_LABEL, ServiceSchema, type Service } from '../../../../api/index.js';
+import { SimClock } from '../../../../sim/index.js';
+import { lossIds } from '../../../../specs/losses.js';
+import { MemoryStore } from '../../../../store/index.js';
+import { changeTo, type ChangeKind } from './change.js';
+import { lossesOfChange } from './checks.js';
+import { majorVersionOf } from './major-versions.js';
 
-const HOST = { 'com.swarmkit.host': 'shop.example.org:80' };
+const HOST = { 'com.swarmkit.host': 'shop.example.org' };
 const BACKUP = { 'com.swarmkit.backup.of': 'shop_pg', 'com.swarmkit.cron': '0 3 * * *' };
 
-function spec(labels: Record<string, string>, env: string[] = [], name = 'web') {
-  return create(ServiceSpecSchema, {
-    annotations: { name, labels },
-    task: { runtime: { case: 'container', value: { env } } },
+interface Settings {
+  readonly name?: string;
+  readonly labels?: Record<string, string>;
+  readonly env?: string[];
+  readonly image?: string;
+  readonly args?: string[];
+  readonly volume?: string;
+  readonly hasSecret?: boolean;
+}
+
+function service({ name = 'web', labels, volume, hasSecret, ...container }: Settings): Service {
+  const mounts = volume === undefined ? [] : [{ type: Mount_Type.VOLUME, source: volume, target: '/files' }];
+  const secrets = hasSecret === true ? [{ secretName: 'key' }] : [];
+  return create(ServiceSchema, {
+    id: name,
+    spec: {
+      annotations: { name, labels: { ...labels, [NAMESPACE_LABEL]: 'shop' } },
+      mode: { case: 'replicated', value: { replicas: 1n } },
+      task: { runtime: { case: 'container', value: { image: 'web:1', ...container, mounts, secrets } } },
+    },
   });
 }
 
-it.each([
-  [
-    'the password of shop.example.org, which is then open to everybody',
-    spec({ ...HOST, 'com.swarmkit.host.auth': 'users' }),
-    spec({ ...HOST, 'com.swarmkit.host.auth': '' }),
-  ],
-  ['the password in SECRET_KEY of web', spec({}, ['SECRET_KEY=a', 'MODE=b']), spec({}, ['SECRET_KEY='])],
-  ['the domain shop.example.org', spec(HOST), spec({ 'com.swarmkit.host': '' })],
-  ['the backup schedule of the volume shop_pg', spec(BACKUP, [], 'job'), spec({})],
-])('warns of removing %s', (what, before, after) => {
-  expect(lossWarnings([before], [after], 'deployment')).toEqual([`this deployment removes ${what}`]);
+/** The names of the losses that the change must name. */
+function lost(before: Settings[], after: Settings[], kind: ChangeKind = 'deployment'): string[] {
+  const losses = new MemoryStore({}, { clock: new SimClock() }).view((tx) =>
+    lossesOfChange({ ...changeTo(tx, kind, 'shop', after.map(service)), before: before.map(service) }),
+  );
+  return lossIds(losses).map((id) => id.replace(/@.*/, ''));
+}
+
+const redis = (...args: string[]): Settings => ({ image: 'redis:7', args: ['redis-server', ...args] });
+const LOCKED = redis('--requirepass', 'sesame', '--appendonly', 'yes');
+
+describe('a deployment must name', () => {
+  it.each<[string, string, Settings, Settings]>([
+    [
+      'basic auth',
+      'shop.example.org.password',
+      { labels: { ...HOST, 'com.swarmkit.host.auth': 'users' } },
+      { labels: { ...HOST, 'com.swarmkit.host.auth': '' } },
+    ],
+    ['a domain', 'shop.example.org', { labels: HOST }, { labels: { 'com.swarmkit.host': '' } }],
+    ['a key that is empty', 'web.SECRET_KEY', { env: ['SECRET_KEY=a', 'MODE=b'] }, { env: ['SECRET_KEY='] }],
+    ['a key that is not passed on', 'web.API_TOKEN', { env: ['API_TOKEN=a'] }, { env: ['API_TOKEN'] }],
+    ['a password that is removed', 'web.ADMIN_PASSWORD', { env: ['ADMIN_PASSWORD=a'] }, {}],
+    ['a gap in a URL', 'web.URL', { env: ['URL=db://ann:a@db'] }, { env: ['URL=db://ann:@db'] }],
+    ['an empty argument of Redis', 'web.command', LOCKED, redis('--requirepass', '', '--appendonly', 'yes')],
+    ['a missing argument of Redis', 'web.command', LOCKED, redis('--requirepass', '--appendonly', 'yes')],
+    ['a removed flag of Redis', 'web.command', LOCKED, redis()],
+  ])('%s', (_, name, before, after) => {
+    expect(lost([before], [after])).toEqual([name]);
+  });
+
+  it('the backup schedule of a volume, unless no service uses that any more', () => {
+    const [db, job] = [{ volume: 'shop_pg' }, { name: 'job', labels: BACKUP }];
+    expect(lost([db, job], [db])).toEqual(['shop_pg.backups']);
+    expect(lost([db, job], [])).toEqual([]);
+  });
 });
 
-it('does not warn of what only moves', () => {
-  const after = [spec({}, ['PASSWORD_FILE=/run/secrets/a']), spec(HOST, [], 'front')];
-  expect(lossWarnings([spec(HOST, ['PASSWORD=a'])], after, 'deployment')).toEqual([]);
+describe('nothing is lost with', () => {
+  it.each<[string, Settings, Settings]>([
+    ['a password that moves into a file', { env: ['PASSWORD=a'] }, { env: ['PASSWORD=', 'PASSWORD_FILE=/a'] }],
+    ['a password that gets another name', { env: ['DB_PASS=a'] }, { env: ['DB_PASSWORD=a'] }],
+    ['another domain', { labels: HOST }, { labels: { 'com.swarmkit.host': 'store.example.org' } }],
+    ['a password that changes', { env: ['DB_PASS=a'] }, { env: ['DB_PASS=b'] }],
+    ['the key of a system that is no longer used', { env: ['MAPS_KEY=a'] }, {}],
+    ['a URL that leads elsewhere', { env: ['URL=db://ann:a@db'] }, { env: ['URL=sqlite:///a'] }],
+    ['a password of Redis that moves into a secret', LOCKED, { ...redis('/run/secrets/key'), hasSecret: true }],
+  ])('%s', (_, before, after) => {
+    expect(lost([before], [after])).toEqual([]);
+  });
+
+  it('a domain that moves to another service', () => {
+    expect(lost([{ labels: HOST }], [{}, { name: 'front', labels: HOST }])).toEqual([]);
+  });
+
+  it('the rollback of a release that has added a domain and a password, unless that protects a database', () => {
+    expect(lost([{ labels: HOST, env: ['SMTP_PASSWORD=a'] }], [{}], 'stack rollback')).toEqual([]);
+    expect(lost([LOCKED], [redis()], 'stack rollback')).toEqual(['web.command']);
+  });
+});
+
+it.each([
+  ['postgres:15', '15'],
+  ['docker.io/library/postgres:17.2-alpine3.21@sha256:0123', '17'],
+  ['postgres:9.6', '9.6'],
+  ['postgis/postgis:16-3.4', '16'],
+  ['pgvector/pgvector:pg16', '16'],
+  ['timescale/timescaledb:2.17.2-pg14', '14'],
+  ['postgres:alpine', undefined],
+  ['postgres:2024-01', undefined],
+  ['pgautoupgrade/pgautoupgrade:17', undefined],
+  ['mysql:84', undefined],
+])('the major version of PostgreSQL in %s is %s', (image, version) => {
+  expect(majorVersionOf(image)).toBe(version);
 });

@@ -1,68 +1,69 @@
-import { containerOfSpec, nameOf, stackOf, type Service, type ServiceSpec } from '../../../../api/index.js';
-import { cutAt } from '../../../../base/index.js';
+import { DataLoss_Kind, nameOf, stackOf, type Service } from '../../../../api/index.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
+import { lossOfKind } from '../../../../specs/losses.js';
 import { BACKUP_OF_LABEL } from '../../../backups/model/index.js';
-import { isPasswordVariable } from '../../../data/model/passwords.js';
+import { VolumeUsers } from '../../../data/model/index.js';
 import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
-import { isRollback, type Change, type Problem } from './change.js';
+import { isRollback, problemWith, writtenServices, type Change, type Problem } from './change.js';
+import { keepsRunning } from './left-volumes.js';
+import { lostPasswords } from './lost-passwords.js';
 import { replicaBackups } from './replica-backups.js';
 
-/** Warns of the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
+const { SETTING, BACKUP } = DataLoss_Kind;
+
+/** Finds the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
 export function losses(change: Change): readonly Problem[] {
-  const { kind, stack, before, after, written } = change;
-  const specsOf = (services: readonly Service[]): readonly ServiceSpec[] =>
-    services
-      .filter((service) => written.has(nameOf(service)) || (stack !== undefined && stackOf(service.spec) === stack))
-      .flatMap(({ spec }) => spec ?? []);
-  const [service = ''] = written;
-  const warnings = lossWarnings(specsOf(before), specsOf(after), isRollback(kind) ? 'rollback' : kind);
-  return [...warnings.map((text) => ({ service, text })), ...replicaBackups(change)];
+  const { kind, stack, written } = change;
+  const isOwn = (service: Service): boolean =>
+    written.has(nameOf(service)) || (stack !== undefined && stackOf(service.spec) === stack);
+  const [before, after] = [change.before.filter(isOwn), change.after.filter(isOwn)];
+  const gone = (of: (service: Service) => readonly string[]) => {
+    const kept = new Set(after.flatMap(of));
+    const owners = new Map(before.flatMap((service) => of(service).map((one) => [one, nameOf(service)] as const)));
+    return [...owners].filter(([one]) => !kept.has(one));
+  };
+  const removes = `this ${isRollback(kind) ? 'rollback' : kind} removes`;
+  const opened = gone(protectedDomains)
+    .filter(([domain]) => after.flatMap(domainsOf).includes(domain))
+    .map(([domain, service]) => {
+      const text = `${removes} the password of ${domain}, which is then open to everybody`;
+      return problemWith(service, lossOfKind(SETTING, `${domain}.password`, text, `to keep it, set ${AUTH_LABEL}`));
+    });
+  const passwords = writtenServices(change).flatMap((one) =>
+    lostPasswords(one, kind).map((variable) => {
+      const text = `${removes} the password in ${variable} of ${one.name}`;
+      return problemWith(
+        one.name,
+        lossOfKind(SETTING, `${one.name}.${variable}`, text, 'to keep it, give it its value'),
+      );
+    }),
+  );
+  const domains = gone(domainsOf).map(([domain, service]) => {
+    const text = `${removes} the domain ${domain}`;
+    // A site that stays reachable has only changed its names, and a rollback undoes the domains that a release has added.
+    const keepsOne = after.some((one) => nameOf(one) === service && domainsOf(one).length > 0);
+    if (keepsOne || isRollback(kind)) return { service, text };
+    return problemWith(service, lossOfKind(SETTING, domain, text, 'to keep it, leave it in com.swarmkit.host'));
+  });
+  // A volume that no service uses gets no writes that a later backup could save.
+  const schedules = gone(scheduledVolumes)
+    .filter(([volume]) => new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0)
+    .map(([volume, service]) => {
+      const text = `${removes} the backup schedule of the volume ${volume}`;
+      return problemWith(service, lossOfKind(BACKUP, `${volume}.backups`, text, 'to keep it, declare it as before'));
+    });
+  return [...opened, ...passwords, ...domains, ...schedules, ...replicaBackups(change)];
 }
 
-/**
- * Returns one warning for each password, domain and backup schedule that `before` has and `after` lacks.
- * @param subject the word for the change in the warning, such as "deployment" or "rollback".
- */
-export function lossWarnings(
-  before: readonly ServiceSpec[],
-  after: readonly ServiceSpec[],
-  subject: string,
-): readonly string[] {
-  const lost = (of: (spec: ServiceSpec) => readonly string[]) => [
-    ...new Set(before.flatMap(of)).difference(new Set(after.flatMap(of))),
-  ];
-  const unprotected = lost(passwordProtectedDomains).filter((domain) => after.flatMap(domainsOf).includes(domain));
-  const successors = new Map(after.map((spec) => [nameOf({ spec }), spec]));
-  return [
-    ...unprotected.map((domain) => `the password of ${domain}, which is then open to everybody`),
-    ...before.flatMap((spec) => lostPasswords(spec, successors.get(nameOf({ spec })) ?? spec)),
-    ...lost(domainsOf).map((domain) => `the domain ${domain}`),
-    ...lost(scheduledVolumes).map((volume) => `the backup schedule of the volume ${volume}`),
-  ].map((what) => `this ${subject} removes ${what}`);
+function domainsOf({ spec }: Service): readonly string[] {
+  return spec === undefined ? [] : hostsOf(spec).map(({ name, path }) => name + path);
 }
 
-function domainsOf(spec: ServiceSpec): readonly string[] {
-  return hostsOf(spec).map(({ name, path }) => name + path);
+function protectedDomains(service: Service): readonly string[] {
+  return service.spec?.annotations?.labels[AUTH_LABEL]?.trim() ? domainsOf(service) : [];
 }
 
-function passwordProtectedDomains(spec: ServiceSpec): readonly string[] {
-  return spec.annotations?.labels[AUTH_LABEL]?.trim() ? domainsOf(spec) : [];
-}
-
-function scheduledVolumes({ annotations }: ServiceSpec): readonly string[] {
-  const { [BACKUP_OF_LABEL]: volume, [CRON_LABEL]: schedule } = annotations?.labels ?? {};
+function scheduledVolumes({ spec }: Service): readonly string[] {
+  const { [BACKUP_OF_LABEL]: volume, [CRON_LABEL]: schedule } = spec?.annotations?.labels ?? {};
   return volume && schedule ? [volume] : [];
-}
-
-function lostPasswords(spec: ServiceSpec, next: ServiceSpec): readonly string[] {
-  const kept = filledVariables(next);
-  return filledVariables(spec)
-    .filter((name) => isPasswordVariable(name) && !kept.includes(name) && !kept.includes(`${name}_FILE`))
-    .map((name) => `the password in ${name} of ${nameOf({ spec })}`);
-}
-
-function filledVariables({ task }: ServiceSpec): readonly string[] {
-  return (containerOfSpec(task)?.env ?? [])
-    .map((one) => cutAt(one, '='))
-    .flatMap(([name, value]) => (value ? name : []));
 }

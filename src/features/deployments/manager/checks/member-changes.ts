@@ -1,15 +1,18 @@
 // Changes that a replicated group cannot make one member at a time.
 import {
+  DataLoss_Kind,
   hasHealthCheck,
   isPaused,
   nameOf,
   serviceNetworks,
   taskNetworks,
+  type DataLoss,
   type Service,
   type Task,
 } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
+import { lossOfKind } from '../../../../specs/losses.js';
 import { takesTasksFromGroup } from '../../../../specs/member-departures.js';
 import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
 import { isRunning } from '../../../../specs/member-rule.js';
@@ -17,14 +20,14 @@ import { sameVersion } from '../../../../specs/member-versions.js';
 import { failureOn } from '../../../../specs/member-waits.js';
 import { fellowMembers, isScaledToZero, memberKeyOf, memberOf } from '../../../../specs/members.js';
 import { by } from '../../../../store/index.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { problemWith, writtenServices, type Change, type Problem } from './change.js';
 
 type Networks = ReturnType<typeof serviceNetworks>;
 
 /**
  * Finds members whose new tasks would share no network with the members that they reach now. The first one could not
- * rejoin its group, and the others may wait for it for ever. It is only a warning, because not every health check needs
- * the other members.
+ * rejoin its group, and the others may wait for it for ever. The user can accept that, because not every health check
+ * needs the other members.
  */
 export function cutOffMembers(change: Change): readonly Problem[] {
   const { tasksOf } = swarmBefore(change);
@@ -44,10 +47,10 @@ export function cutOffMembers(change: Change): readonly Problem[] {
     const outcome = hasHealthCheck(next.spec?.task)
       ? 'so the update never ends if its health check needs them'
       : 'until they have moved too';
-    const text =
-      `an updated member of ${memberOf(next)} would share no network with those that wait for it, ${outcome}: ` +
+    const text = `an updated member of ${memberOf(next)} would share no network with those that wait for it, ${outcome}`;
+    const remedy =
       'first give the members both the old and the new network, and remove the old one when that update is over';
-    return { service: name, text };
+    return problemWith(name, lossOfKind(DataLoss_Kind.OUTAGE, name, text, remedy));
   });
 }
 
@@ -55,10 +58,13 @@ export function cutOffMembers(change: Change): readonly Problem[] {
 export function removedMembers(change: Change): readonly Problem[] {
   const remaining = new Map(change.after.map((service) => [service.id, service]));
   const leaving = change.before.filter((service) => takesTasksFromGroup(service, remaining.get(service.id)));
-  const removed = change.before.filter((service) => memberOf(service) !== undefined && !remaining.has(service.id));
+  const removed = change.before.filter(({ id }) => !remaining.has(id));
+  const majorities = lostMajorities(removed, swarmBefore(change)).filter(
+    ({ service }) => fellowMembers(service, change.after).length > 0,
+  );
   return [
     ...leaving.flatMap((service) => forgottenFailure(change, service)),
-    ...[...Map.groupBy(removed, memberKeyOf).values()].flatMap((services) => lostMajority(change, services)),
+    ...majorities.map(({ service, loss }) => problemWith(nameOf(service), loss)),
   ];
 }
 
@@ -85,18 +91,31 @@ function forgottenFailure(change: Change, leaving: Service): readonly Problem[] 
   return [{ service: nameOf(leaving), text, isCertain: true }];
 }
 
-/** @param removed services of one group. */
-function lostMajority(change: Change, removed: readonly Service[]): readonly Problem[] {
-  const [first] = removed;
-  if (first === undefined || fellowMembers(first, change.after).length === 0) return [];
-  const members = membersWith(first, swarmBefore(change));
-  const staying = members.filter(({ service }) => !removed.includes(service));
-  const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
-  if (stopping.length === 0 || staying.filter(isRunning).length > staying.length / 2) return [];
-  const names = listOf(stopping.map(({ name }) => name));
-  const remedy = staying.length === 0 ? 'replace one member in each deployment' : 'first repair the other members';
-  const text = `removing ${names} leaves ${memberOf(first)} without a healthy majority: to avoid an outage, ${remedy}`;
-  return [{ service: nameOf(first), text }];
+/** The groups that would be left without a healthy majority of their present members, each with one of its services. */
+export function lostMajorities(
+  removed: readonly Service[],
+  swarm: SwarmObjects,
+): readonly { readonly service: Service; readonly loss: DataLoss }[] {
+  const groups = Map.groupBy(
+    removed.filter((service) => memberOf(service) !== undefined),
+    memberKeyOf,
+  );
+  return [...groups.values()].flatMap(([first]) => {
+    if (first === undefined) return [];
+    const members = membersWith(first, swarm);
+    const staying = members.filter(({ service }) => !removed.some(({ id }) => id === service.id));
+    const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
+    if (stopping.length === 0 || staying.filter(isRunning).length > members.length / 2) return [];
+    const group = memberOf(first) ?? '';
+    const text = `removing ${listOf(stopping.map(({ name }) => name))} leaves ${group} without a healthy majority`;
+    const remedy = staying.every(isRunning)
+      ? 'remove or replace one member at a time'
+      : 'first repair the other members';
+    return {
+      service: first,
+      loss: lossOfKind(DataLoss_Kind.OUTAGE, `${group}.majority`, text, `to avoid an outage, ${remedy}`),
+    };
+  });
 }
 
 function swarmBefore({ before, facts, tx }: Change): SwarmObjects {

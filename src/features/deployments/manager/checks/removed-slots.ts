@@ -1,7 +1,7 @@
-import { isOnNode } from '../../../../api/index.js';
+import { DataLoss_Kind, isOnNode } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { dataRecord, localVolumesOf, volumePatterns, volumesOfPattern } from '../../../data/model/index.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { problemWith, writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 import { replicasOf } from './spread-copies.js';
 
@@ -26,6 +26,6 @@ export function volumesOfRemovedSlots(change: Change): readonly Problem[] {
         const advice = record && { text: 'to use it again', command };
         return leftCopy(change, { volume, nodeId }, `no replica of ${name} will use it`, advice) ?? [];
       })
-      .map((loss) => ({ service: name, text: loss.text, loss }));
+      .map((loss) => problemWith(name, { ...loss, kind: DataLoss_Kind.REPLICA }));
   });
 }

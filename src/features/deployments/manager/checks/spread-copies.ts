@@ -1,5 +1,15 @@
-import { isOnNode, isRunnable, nameOf, nodeName, type DataLoss, type Service } from '../../../../api/index.js';
+import {
+  DataLoss_Kind,
+  isOnNode,
+  isRunnable,
+  nameOf,
+  nodeName,
+  type DataLoss,
+  type Node,
+  type Service,
+} from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
+import { mayRunOn } from '../../../../specs/constraints.js';
 import {
   dataRecord,
   hasCopyOnEachNode,
@@ -108,7 +118,17 @@ function lossOnNode(
   const isUndoneByScaling = replicasOf(next) < replicasOf(old) && known.every((id) => before.has(id));
   const command = commandLine(argv`swarmctl service scale ${`${service}=${replicasOf(old)}`}`);
   const advice = isUndoneByScaling ? { text: 'to use it again', command } : undefined;
-  return leftCopy(change, { volume, nodeId }, `no replica of ${service} will use it`, advice);
+  const outcome = `no replica of ${service} will use it`;
+  const isSentAway =
+    replicasOf(old) > 0 && replicasOf(next) >= replicasOf(old) && !mayStayOn(change.tx.get('node', nodeId), next);
+  if (isSentAway)
+    return leftCopy(change, { volume, nodeId }, outcome, { text: 'to keep it, let it run on that node', command: '' });
+  const loss = leftCopy(change, { volume, nodeId }, outcome, advice);
+  return loss && { ...loss, kind: DataLoss_Kind.REPLICA };
+}
+
+function mayStayOn(node: Node | undefined, { spec }: Service): boolean {
+  return node === undefined || mayRunOn(node, spec?.task?.placement?.constraints);
 }
 
 function placedTasks(tasks: Change['facts']['tasks'], { id }: Service) {

@@ -1,3 +1,4 @@
+import { nameOf, type DataRecord } from '../../../../api/index.js';
 import {
   dataRecords,
   lastServer,
@@ -6,26 +7,24 @@ import {
   VolumeUsers,
   withUses,
 } from '../../../data/model/index.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { problemWith, writtenServices, type Change, type Problem } from './change.js';
+import { leftCopy } from './left-copy.js';
 import { leftDirectories } from './left-directories.js';
-import { leftVolumes, unusedKeptVolumes } from './left-volumes.js';
+import { leftVolumes, rollbackAdvice, unusedKeptVolumes } from './left-volumes.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
 
-/**
- * Warns if a service would mount a different volume in place of its current one, or would stop using the volume that
- * holds its database without getting another. It also names each copy and each directory that is left behind.
- */
+/** Finds each copy of a volume, each database and each directory that a change leaves behind. */
 export function changedVolumes(change: Change): readonly Problem[] {
   const switches = writtenServices(change).flatMap(({ name, old, next }) =>
     old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
   );
-  const left = abandonedDatabases(change).filter(({ service }) => !switches.some((one) => one.service === service));
+  const left = [...leftVolumes(change), ...leftDirectories(change)];
+  const databases = abandonedDatabases(change).filter(({ volume }) => !left.some(({ loss }) => loss?.name === volume));
   return [
     ...switches,
+    ...databases.flatMap((record) => abandonment(change, record)),
     ...left,
-    ...leftVolumes(change),
-    ...leftDirectories(change),
     ...unusedKeptVolumes(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
@@ -33,14 +32,24 @@ export function changedVolumes(change: Change): readonly Problem[] {
 }
 
 /** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */
-function abandonedDatabases({ tx, before, after }: Change): readonly Problem[] {
+function abandonedDatabases({ tx, before, after }: Change): readonly DataRecord[] {
   const unchanged = new Set(after);
   if (!before.some((service) => !unchanged.has(service) && mountsLocalVolumes(service))) return [];
   const earlier = new VolumeUsers(before);
   const later = new VolumeUsers(after);
-  return dataRecords(tx).flatMap((record) => {
-    const service = lastServer(record)?.service;
-    const isLeft = service !== undefined && withUses(tx, record, later).isLeft && !withUses(tx, record, earlier).isLeft;
-    return isLeft ? { service, text: `${service} stops using its database in volume ${record.volume}` } : [];
-  });
+  return dataRecords(tx).filter(
+    (record) => withUses(tx, record, later).isLeft && !withUses(tx, record, earlier).isLeft,
+  );
+}
+
+/** A server that is removed loses nothing, because it does not answer from other files. */
+function abandonment(change: Change, record: DataRecord): Problem | [] {
+  const server = lastServer(record);
+  if (server === undefined) return [];
+  const { service, target } = server;
+  const outcome = `${service} stops using its database in volume ${record.volume}`;
+  if (!change.after.some((one) => nameOf(one) === service)) return { service, text: outcome };
+  const advice = rollbackAdvice(change) ?? { text: `to keep it, mount it at ${target} as before`, command: '' };
+  const loss = leftCopy(change, record, outcome, advice);
+  return loss === undefined ? [] : problemWith(service, loss);
 }

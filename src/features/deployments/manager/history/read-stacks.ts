@@ -10,7 +10,6 @@ import {
 } from '../../../../api/index.js';
 import { Code, SwarmError } from '../../../../base/index.js';
 import type { ControlAccess } from '../../../automation/manager/index.js';
-import { DATA_KIND } from '../../../data/model/index.js';
 import { referencedIds, type Names } from '../../../secret-versions/manager/index.js';
 import {
   DEPLOYMENT_KIND,
@@ -20,9 +19,8 @@ import {
   sortedRevisions,
   type StackRevision,
 } from '../../../stacks/model/index.js';
-import { withLocalVolumes, type VolumeFacts } from './rollback-checks.js';
 import { defaultTarget } from './stack-rollback.js';
-import { matchesServices, type RollbackChanges } from './stack-revision.js';
+import { matchesServices } from './stack-revision.js';
 
 /** A stack, put together from its services and revisions. */
 interface ListedStack {
@@ -130,16 +128,4 @@ export function rollbackTarget({ name, services, revisions }: Stack, number: num
     throw new SwarmError(Code.NOT_FOUND, `stack ${name} has ${what}: there are ${known}; choose one with --to`);
   }
   return target;
-}
-
-/** Reads what `checkRollback` needs to know about volumes. */
-export async function readVolumeFacts({ control, call }: ControlAccess, plan: RollbackChanges): Promise<VolumeFacts> {
-  const serviceIds = withLocalVolumes(plan).map(({ now }) => now.id);
-  if (serviceIds.length === 0) return { resources: [], tasks: [], nodes: [] };
-  const [{ resources }, { tasks }, { nodes }] = await Promise.all([
-    control.listResources({ filters: { kind: DATA_KIND } }, call),
-    control.listTasks({ filters: { serviceIds } }, call),
-    control.listNodes({}, call),
-  ]);
-  return { resources, tasks, nodes };
 }

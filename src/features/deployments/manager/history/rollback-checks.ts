@@ -1,11 +1,10 @@
-import { nameOf, taskState, TaskState, type StoreSnapshot } from '../../../../api/index.js';
+import { taskState, TaskState, type StoreSnapshot } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { by, TRANSACTION_CHANGES_MAX, type ReadTransaction } from '../../../../store/index.js';
 import {
   DATA_KIND,
   mountsLocalVolumes,
   outdatedFolder,
-  sourcesWith,
   staysWithData,
   volumeSwitches,
 } from '../../../data/model/index.js';
@@ -21,7 +20,7 @@ const SERVICES_MAX = TRANSACTION_CHANGES_MAX - 3;
 export const TOO_LARGE_REMEDY = 'deploy the files of that version with swarmctl stack deploy, which has no such limit';
 
 /** What the checks read: the swarm's records of where volumes are, the nodes, and the tasks of the changed services. */
-export type VolumeFacts = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
+type VolumeFacts = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
 
 /** The result of `checkRollback`. */
 export interface RollbackVerdict {
@@ -31,12 +30,8 @@ export interface RollbackVerdict {
   readonly obstacle: string | undefined;
 }
 
-/**
- * Runs the checks that every rollback of a stack must pass, whether a user or the swarm starts it.
- * @param isAutomatic whether the swarm starts it. Nobody then reads the warnings beforehand, so a service may only
- * return to volumes of its current or previous spec.
- */
-export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutomatic = false): RollbackVerdict {
+/** Runs the checks that every rollback of a stack must pass, whether a user or the swarm starts it. */
+export function checkRollback(plan: RollbackChanges, facts: VolumeFacts): RollbackVerdict {
   const tasks = Map.groupBy(facts.tasks, ({ serviceId }) => serviceId);
   const switches = withLocalVolumes(plan).flatMap(({ now, earlier }) => {
     const own = tasks.get(now.id) ?? [];
@@ -46,16 +41,12 @@ export function checkRollback(plan: RollbackChanges, facts: VolumeFacts, isAutom
   const lost = switches.find(({ isLost, mustStop }) => isLost && mustStop);
   return {
     switches: switches.map(({ text }) => text),
-    obstacle:
-      tooMany(plan) ??
-      abandonedFolder(plan, facts) ??
-      (isAutomatic ? abandonedVolumes(plan) : undefined) ??
-      (lost && lostVolume(lost)),
+    obstacle: tooMany(plan) ?? abandonedFolder(plan, facts) ?? (lost && lostVolume(lost)),
   };
 }
 
 /** The changed services that currently mount local volumes. */
-export function withLocalVolumes({ changed }: RollbackChanges): RollbackChanges['changed'] {
+function withLocalVolumes({ changed }: RollbackChanges): RollbackChanges['changed'] {
   return changed.filter(({ now }) => mountsLocalVolumes(now));
 }
 
@@ -83,19 +74,4 @@ function abandonedFolder(plan: RollbackChanges, facts: VolumeFacts): string | un
 function lostVolume({ text, volume }: { readonly text: string; readonly volume: string }): string {
   const remedy = `choose another revision, or deploy the earlier version with the current volumes. If a node has the files: ${commandLine(argv`swarmctl data assign ${volume} --node NODE`)}`;
   return `${text}, so its running tasks would stop and none could start: ${remedy}`;
-}
-
-/**
- * Returns an obstacle if a service would return to a volume that neither its current nor its previous spec mounts. Such
- * a volume may have outdated data, for example because a restore from a backup has replaced it with a new volume.
- */
-function abandonedVolumes({ changed }: RollbackChanges): string | undefined {
-  const [first] = changed.flatMap(({ earlier, now }) => {
-    const recent = [now.spec, now.previousSpec].flatMap((spec) => sourcesWith(spec?.task, 'plain'));
-    const left = sourcesWith(earlier.spec?.task, 'plain').filter((volume) => !recent.includes(volume));
-    return left.length === 0
-      ? []
-      : `${nameOf(now)} mounts ${left.join(' and ')} there, which an earlier deployment has left`;
-  });
-  return first;
 }

@@ -170,7 +170,7 @@ export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: Roll
   const services = servicesOfStack(tx, stack);
   const plan = failure ?? rollbackChanges(target, services);
   const { changed, created } = plan;
-  const { switches, obstacle } = checkRollback(plan, volumeFactsIn(tx, plan), failure !== undefined);
+  const { switches, obstacle } = checkRollback(plan, volumeFactsIn(tx, plan));
   if (obstacle !== undefined) throw cannotGoBack(stack, target, obstacle);
   const newest = revisionsOf(tx, stack).at(-1);
   if (newest === undefined || !matchesServices(newest, services)) {

@@ -6,6 +6,7 @@ import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
+import { withoutLosses } from './lossless-rollback.js';
 import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
 import { isOnlyData, markFor, remedyFor, type StackView } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
@@ -130,7 +131,8 @@ export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name
     storeLatest(tx, deps.random, latest);
     return undefined;
   }
-  const { target, plan } = remedy;
+  const { target } = remedy;
+  const plan = withoutLosses(tx, stack, remedy.plan);
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
   const switches = writeRollback(tx, { stack, target, reason, failure: plan }, deps);
   const services = servicesOfStack(tx, stack);
