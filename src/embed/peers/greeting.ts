@@ -28,6 +28,8 @@ export interface Greeting {
   readonly stage: Stage;
   /** How many managers its swarm has, as far as it knows. It is 0 unless it runs and has a leader. */
   readonly managers: number;
+  /** Empty while it has no certificate. */
+  readonly clusterId: string;
   /** Changes with each start of the process, and each time that it becomes empty again. */
   readonly stamp: string;
   readonly token?: string;
@@ -81,6 +83,15 @@ export function isFormed(own: Greeting, answers: Answers): boolean {
 export function isStranded(own: Greeting, answers: Answers): boolean {
   const all = [own, ...greetingsOfOthers(own, answers)];
   return all.length === own.peers.length && !all.some(mayInvite);
+}
+
+/** The peers whose programs have had a node of another swarm. */
+export function strangers(own: Greeting, answers: Answers): readonly string[] {
+  const isStranger = ({ stage, clusterId }: Greeting): boolean =>
+    stage === 'member' && ![clusterId, own.clusterId].includes('') && clusterId !== own.clusterId;
+  return greetingsOfOthers(own, answers)
+    .filter(isStranger)
+    .map(({ self }) => self);
 }
 
 function greetingsOfOthers(own: Greeting, answers: Answers): readonly Greeting[] {

@@ -3,6 +3,7 @@ import {
   Code,
   errorText,
   isSwarmError,
+  listOf,
   newId,
   refusal,
   SECOND_MS,
@@ -18,7 +19,16 @@ import { RemotesFile, type NodeDeps } from '../../node/index.js';
 import { savedAddresses, type Addresses } from '../addresses.js';
 import { resumeNode } from '../resume-node.js';
 import { FormingMark } from './forming-mark.js';
-import { emptyStep, isFormed, isStranded, type Answers, type Greeting, type Question, type Stage } from './greeting.js';
+import {
+  emptyStep,
+  isFormed,
+  isStranded,
+  strangers,
+  type Answers,
+  type Greeting,
+  type Question,
+  type Stage,
+} from './greeting.js';
 import { makeRoom } from './invitation.js';
 
 /** Pause between two rounds of greetings. */
@@ -87,12 +97,12 @@ export class Peer {
     return peer;
   }
 
-  /** Resolves when the program may have the node. A member needs no other peer for that. */
+  /** Resolves when the program may have the node. */
   async enter(signal: AbortSignal): Promise<void> {
     if (this.#stage !== 'empty') await this.#resume(this.#options.resumption, signal);
-    for (let rounds = 1; this.#stage !== 'member'; rounds++) {
+    for (let rounds = 1; !this.#isOfTheSwarm(); rounds++) {
       const answers = await this.#greetAll(signal);
-      const hasMoved = await (this.#stage === 'empty' ? this.#leaveEmpty(answers, signal) : this.#form(answers));
+      const hasMoved = await this.#step(answers, signal);
       if (hasMoved) rounds = 0;
       else await sleep(this.#deps.clock, backOffMs(rounds, ROUND_BACK_OFF), signal);
     }
@@ -111,7 +121,41 @@ export class Peer {
     const { local, current } = this.#deps;
     const group = local.status().state === 'active' ? current.node?.group()?.status() : undefined;
     const managers = group === undefined || group.leaderId === 0n ? 0 : group.members.length;
-    return { self, peers, stage: this.#stage, managers, stamp: this.#stamp };
+    const clusterId = current.node?.view().clusterId ?? '';
+    return { self, peers, stage: this.#stage, managers, clusterId, stamp: this.#stamp };
+  }
+
+  /** A directory from a run with fewer peers has a swarm of its own, and so may the others. Only one can have a majority. */
+  #isOfTheSwarm(): boolean {
+    const { peers, resumption } = this.#options;
+    const managers = this.#deps.current.node?.group()?.status().members.length ?? 0;
+    return this.#stage === 'member' && (managers * 2 > peers.length || resumption.forceNewCluster === true);
+  }
+
+  /** Returns whether the next round is due at once. */
+  #step(answers: Answers, signal: AbortSignal): Promise<boolean> {
+    if (this.#stage === 'empty') return this.#leaveEmpty(answers, signal);
+    return this.#stage === 'forming' ? this.#form(answers) : this.#awaitMajority(answers);
+  }
+
+  async #awaitMajority(answers: Answers): Promise<boolean> {
+    const { local, current } = this.#deps;
+    if (current.node?.isRemoved === true) {
+      await this.#erase();
+      return true;
+    }
+    const { state, error } = local.status();
+    if (state === 'error') throw refusal(error);
+    const others = strangers(this.#greeting(), answers);
+    if (others.length > 0) {
+      throw refusal(
+        `stateDir: it holds another swarm than that of ${listOf(others)}: ` +
+          'keep the directory with your data, and give the other peers empty ones',
+      );
+    }
+    if (current.node?.view().role === 'swarm-worker' && state === 'active')
+      throw refusal('stateDir: it holds a worker, and each peer is a manager: give this one an empty directory');
+    return this.#waitFor('a majority of the peers must be managers of this swarm');
   }
 
   async #greetAll(signal: AbortSignal): Promise<Answers> {
@@ -129,7 +173,6 @@ export class Peer {
     }
   }
 
-  /** Returns whether the next round is due at once. */
   async #leaveEmpty(answers: Answers, signal: AbortSignal): Promise<boolean> {
     const step = emptyStep(this.#greeting(), answers);
     const stampsBefore = this.#emptyStamps;
@@ -149,7 +192,6 @@ export class Peer {
     }
   }
 
-  /** Returns whether the next round is due at once. */
   async #form(answers: Answers): Promise<boolean> {
     const { local, current, clock } = this.#deps;
     const own = this.#greeting();

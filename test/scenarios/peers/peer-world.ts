@@ -57,11 +57,12 @@ export class PeerProcess extends Node {
     const self = machine.addr;
     const addresses = { listenAddr: self, advertiseAddr: self, advertiseName: undefined, dataPathAddr: '' };
     const create = async (): Promise<void> => {
-      world.judgeCreation(machine);
+      if (!world.areAlone) world.judgeCreation(machine);
       await local.init({ ...NEW_SWARM, ...addresses });
     };
     const ask = (address: string, question: Question) => this.#ask(address, question);
-    const options = { peers: world.peers, self, addresses, directory: this.options.stateDir, resumption: {} };
+    const peers = world.areAlone ? [self] : world.peers;
+    const options = { peers, self, addresses, directory: this.options.stateDir, resumption: {} };
     this.peer = await Peer.open(options, { ...this.deps, local, current, create, ask });
     await this.peer.enter(signal);
     this.hasStarted = true;
@@ -95,6 +96,8 @@ export class PeerWorld {
   readonly startedIn = new Set<string>();
   /** What must never happen, and has. */
   readonly faults: string[] = [];
+  /** Whether a process that starts is given only its own address as `peers`. */
+  areAlone = false;
 
   constructor(seed: number, size: number) {
     this.cluster = new SimCluster({ seed });

@@ -37,6 +37,16 @@ function write(world: PeerWorld, acknowledged: string[]): void {
   }
 }
 
+/** Lets each of these machines run as the only peer, and ends them. */
+async function runAlone(world: PeerWorld, machines: readonly SimMachine[]): Promise<void> {
+  world.areAlone = true;
+  for (const machine of machines) world.start(machine);
+  await world.cluster.until(() => world.startedIn.size === machines.length, MINUTE_MS, 'a swarm on each');
+  for (const machine of machines) world.cluster.crash(machine, 'process');
+  world.startedIn.clear();
+  world.areAlone = false;
+}
+
 /** Random starts, crashes and partitions, mostly in quick succession. At most one directory is lost. */
 async function disturb(world: PeerWorld, acknowledged: string[]): Promise<void> {
   const { cluster, machines } = world;
@@ -97,6 +107,23 @@ describe('identical processes', () => {
       [],
       [false, false, true],
     ]);
+  });
+
+  it('give no program a node if each has run alone before, also while they are cut off', async () => {
+    const world = new PeerWorld(1, 3);
+    const [a, b, c] = world.machines as [SimMachine, SimMachine, SimMachine];
+    await runAlone(world, world.machines);
+    world.cluster.network.partition([a.host, b.host], [c.host]);
+    world.startAll();
+    await world.cluster.step(MINUTE_MS);
+    expect(world.startedIn.size).toBe(0);
+    expect(world.faults).toContainEqual(expect.stringContaining('it holds another swarm than that of'));
+  });
+
+  it('join the one that has run alone before', async () => {
+    const world = new PeerWorld(1, 3);
+    await runAlone(world, world.machines.slice(-1));
+    await untilWhole(world);
   });
 
   it.each([0, 1])('begin again if peer %i loses its directory while the swarm has two managers', async (lost) => {
