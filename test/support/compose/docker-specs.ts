@@ -33,7 +33,7 @@ import { SeededRandom } from '../../../src/sim/index.js';
 import { by } from '../../../src/store/index.js';
 
 /**
- * Expects the specs that the docker command makes of the project's stack file, as it did for earlier releases.
+ * Expects the specs that the docker command makes of the project's stack file.
  * @param someFile stands for every secret and config.
  */
 export async function expectSpecsOfDocker(printed: string, directory: string, someFile: string): Promise<void> {
@@ -82,16 +82,17 @@ function stackFileOf(project: Project, directory: string, file: string): StackFi
   );
 }
 
-/** Earlier releases refused these settings, or added them to the docker command's spec. The judge looks at them. */
+/** The docker command refuses or drops these settings. The comparison with Compose looks at them. */
 function withoutWhatDockerLacks(service: StackService): StackService {
-  const volumes = service.volumes?.map((mount) => ({
-    ...mount,
-    tmpfs: { size: mount.tmpfs?.size, mode: mount.tmpfs?.mode === 0o1777 ? 0o1777 : undefined },
-  }));
-  return { ...service, volumes, security_opt: undefined, group_add: undefined, dns_opt: undefined };
+  const volumes = service.volumes?.map((mount) => ({ ...mount, tmpfs: { size: mount.tmpfs?.size, mode: undefined } }));
+  const environment = Object.fromEntries(
+    Object.entries(service.environment ?? {}).filter(([, value]) => value !== null),
+  );
+  const lacking = { security_opt: undefined, group_add: undefined, dns_opt: undefined, oom_score_adj: undefined };
+  return { ...service, ...lacking, volumes, environment };
 }
 
-/** The docker command refuses all else that says which addresses a network has, and so did earlier releases. */
+/** The docker command refuses all else that says which addresses a network has. */
 function withSubnetsOnly(network: StackNetwork): StackNetwork {
   const { ipam } = network;
   return ipam?.config === undefined
