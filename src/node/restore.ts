@@ -1,5 +1,5 @@
 import { BackupBasis, create, RaftMemberSchema, type Cluster } from '../api/index.js';
-import { Code, errorText, newId, SwarmError, type Logger } from '../base/index.js';
+import { Code, errorText, newId, refusal, splitHostPort, SwarmError, type Logger } from '../base/index.js';
 import {
   createRootCa,
   clusterSigner,
@@ -14,6 +14,7 @@ import { newMemberId, writeInitialState } from '../consensus/member/index.js';
 import { withNewLineage } from '../features/backups/model/index.js';
 import { withoutOpenRuns } from '../features/backups/model/open-runs.js';
 import { withUnconfirmedRecords } from '../features/data/model/restored-records.js';
+import { exposesClearText } from '../features/encryption/model/public-hosts.js';
 import { readBackup, type BackupCrypto, type ReadBackup } from '../features/operator/manager/index.js';
 import { kekOf } from '../manager/index.js';
 import type { PeerIdentity } from '../rpc/index.js';
@@ -27,6 +28,8 @@ export interface RestoreOptions {
   readonly stateDir: string;
   /** Advertised address of this manager, `host:port`. */
   readonly advertiseAddr: string;
+  /** False accepts clear text at a public address. */
+  readonly encrypt?: boolean | undefined;
   /** Writes additional files to the prepared state, which then moves into place as a whole. */
   readonly layOutMore?: (staging: string, restored: Restored) => Promise<void>;
 }
@@ -73,6 +76,7 @@ export async function restoreFrom(
   deps: Omit<RestoreDeps, 'backupCrypto'>,
   signal: AbortSignal,
 ): Promise<Restored> {
+  refuseClearText(backup, options);
   const { stateDir, advertiseAddr: addr } = options;
   const cluster = clusterOf(backup);
   const nodeId = newId(deps.random);
@@ -106,6 +110,19 @@ export async function restoreFrom(
   });
   announce(restored, deps.log);
   return restored;
+}
+
+/** A swarm of private addresses has had no reason to encrypt, and a restore cannot change its networks. */
+export function refuseClearText(
+  { store }: ReadBackup,
+  { advertiseAddr, encrypt }: Pick<RestoreOptions, 'advertiseAddr' | 'encrypt'>,
+): void {
+  const { host } = splitHostPort(advertiseAddr);
+  if (encrypt === false || !exposesClearText(host, store)) return;
+  throw refusal(
+    `the containers' traffic would cross the public address ${host} in clear text: ` +
+      'advertise a private address, or accept that with --no-encrypt',
+  );
 }
 
 function clusterOf({ store }: ReadBackup): Cluster {

@@ -7,8 +7,8 @@ import { ESP_PROBE_SCRIPT } from '../../src/platform/network/esp-support.js';
 import { useLab } from '../support/lab/lab.js';
 import { requires } from '../support/runner/requirements.js';
 import { IMAGE } from './host.js';
-import { answersAt, CLEAR_TEXT, REQUESTS, SERVER, type Client } from './requests.js';
-import { EMULATOR, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';
+import { answersAt, CLEAR_TEXT, SERVER, type Client } from './requests.js';
+import { EMULATOR, ENCRYPTED, expectAnswers, NAMES, prepare, Swarm, type Name } from './swarm.js';
 
 const CLIENT = '192.0.2.1';
 const PORTS = { web: 8080, proxy: 8081 };
@@ -42,8 +42,6 @@ const STACK = {
   },
 };
 
-const ENCRYPTED = { esp: true, bareVxlan: false, clearText: false };
-
 requires(EMULATOR)("a swarm with --network-opt encrypted, on Debian's kernel", () => {
   const lab = useLab();
   let swarm: Swarm;
@@ -54,19 +52,8 @@ requires(EMULATOR)("a swarm with --network-opt encrypted, on Debian's kernel", (
     (command) =>
       swarm.hosts[name].runInTask('shop_web', command);
 
-  /** How the requests of an action crossed the wire. Only the client's own connections to `entry` are left out. */
-  async function crossing(action: () => Promise<void>, entry?: Name): Promise<Record<string, boolean>> {
-    const filter = entry === undefined ? '' : `not (tcp and host ${CLIENT} and host ${swarm.addresses[entry]})`;
-    const { bytes, count } = await swarm.wire.record(action, filter);
-    return {
-      esp: (await count('esp')) >= REQUESTS,
-      bareVxlan: (await count('udp dst port 4789')) > 0,
-      clearText: bytes.includes(CLEAR_TEXT),
-    };
-  }
-
   const throughPort = (entry: Name, port: number, answers: readonly string[]) =>
-    crossing(() => expectAnswers(outside, `${swarm.addresses[entry]}:${port}`, answers), entry);
+    swarm.crossing(() => expectAnswers(outside, `${swarm.addresses[entry]}:${port}`, answers), entry);
 
   async function networkFindings(): Promise<readonly Finding[]> {
     const report = await swarm.manager.swarmctl('cluster doctor --json || true');
@@ -91,7 +78,7 @@ requires(EMULATOR)("a swarm with --network-opt encrypted, on Debian's kernel", (
   });
 
   it.each(NAMES)('carries requests by name from %s to all nodes only as ESP', async (name) => {
-    expect(await crossing(() => expectAnswers(taskOn(name), 'web', NAMES))).toEqual(ENCRYPTED);
+    expect(await swarm.crossing(() => expectAnswers(taskOn(name), 'web', NAMES))).toEqual(ENCRYPTED);
   });
 
   it.each(NAMES)('carries requests from the published port of %s to all nodes only as ESP', async (name) => {
@@ -112,7 +99,7 @@ xfrm state add ${ends} ${id} reqid 0xd0c4e3 mode transport ${algorithm} replay-o
 xfrm state list ${ends}
 END`);
     expect(worn).toContain('oseq 0xffffffff');
-    expect(await crossing(() => expectAnswers(taskOn('ours-2'), 'web', NAMES))).toEqual(ENCRYPTED);
+    expect(await swarm.crossing(() => expectAnswers(taskOn('ours-2'), 'web', NAMES))).toEqual(ENCRYPTED);
   });
 
   it('sends no clear text while a firewall blocks ESP, and the doctor names it', async () => {
@@ -120,7 +107,7 @@ END`);
     expect(await networkFindings()).toEqual([]);
     await host.run('iptables -I INPUT -p 50 -j DROP');
     try {
-      const blocked = await crossing(async () => {
+      const blocked = await swarm.crossing(async () => {
         expect(await answersAt(outside, `${swarm.addresses['ours-1']}:${PORTS.proxy}`, 2)).toEqual([
           'failed',
           'failed',

@@ -12,17 +12,24 @@ export interface Recording {
   readonly count: (filter: string) => Promise<number>;
 }
 
-/** The bridge between the guest's hosts. The guest itself is the client outside the swarm, at 192.0.2.1. */
+/** The bridge between the guest's hosts. The guest itself is the client outside the swarm, at the first address. */
 export class Wire {
-  private constructor(private readonly guest: Guest) {}
+  private constructor(
+    private readonly guest: Guest,
+    private readonly subnet: string,
+  ) {}
 
-  static async create(guest: Guest): Promise<Wire> {
+  static async create(guest: Guest, subnet: string): Promise<Wire> {
     // New namespaces copy ip_forward from the first one, where an engine usually runs. Stock's balancers rely on that.
     await guest.run(`
       echo 1 >/proc/sys/net/ipv4/ip_forward
       ip link add wire address 02:00:00:00:00:01 up type bridge
-      ip address add 192.0.2.1/24 dev wire`);
-    return new Wire(guest);
+      ip address add ${subnet}.1/24 dev wire`);
+    return new Wire(guest, subnet);
+  }
+
+  address(last: number): string {
+    return `${this.subnet}.${last}`;
   }
 
   /** Makes a network namespace with an address on the wire. Like a new machine, it does not forward yet. */

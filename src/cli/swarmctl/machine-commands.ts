@@ -104,8 +104,8 @@ const UPGRADE_TEXTS: EventTexts<UpgradeEvent> = {
 
 export async function add(first: Session, world: World, host: string, flags: AddFlags): Promise<void> {
   const target = parseSshTarget(host);
-  if (flags.encrypt === false && flags.init !== true) {
-    throw new UsageError('--no-encrypt: needs --init, because it is a setting of the whole swarm');
+  if (flags.encrypt === false && flags.init !== true && flags.restore === undefined) {
+    throw new UsageError('--no-encrypt: needs --init or --restore, because it is a setting of the whole swarm');
   }
   const restore = await restoreSourceOf(world, flags);
   const init = flags.init === true || restore !== undefined;
@@ -160,16 +160,15 @@ async function showEvent({ report }: Session, host: string, kind: string, text: 
 }
 
 async function restoreSourceOf({ files }: World, flags: AddFlags): Promise<RestoreSource | undefined> {
-  const { restore: file, keyFile, snapshot } = flags;
+  const { restore: file, keyFile, snapshot, encrypt } = flags;
   if (file === undefined) {
     if ((keyFile ?? snapshot) !== undefined) throw new UsageError('--key-file and --snapshot: need --restore');
     return undefined;
   }
-  if (flags.encrypt === false) throw new UsageError('--no-encrypt: a restored swarm keeps its settings');
   for (const path of keyFile === undefined ? [file] : [file, keyFile]) {
     if (!(await files.disk.exists(files.absolute(path)))) throw new UsageError(`cannot read ${path}: no such file`);
   }
-  return { file, keyFile, snapshot };
+  return { file, keyFile, snapshot, encrypt };
 }
 
 function restoredText({ isKept, createdMs, images, missingImages, flags }: RestoredSwarm): string {

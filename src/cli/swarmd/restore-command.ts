@@ -13,6 +13,7 @@ export function restoreCommand(parent: Command): Command {
     .requiredOption('--advertise-addr <address>', 'the address of this machine for the other nodes')
     .option('--key-file <file>', 'for a backup file: the file with its key or passphrase')
     .option('--snapshot <id>', 'for a recovery file: an earlier backup of the swarm instead of the newest')
+    .option('--no-encrypt', 'accept clear text if an unencrypted swarm of private addresses gets a public one')
     .option('--dry-run', 'only fetch the backup and check it')
     .option('--json', 'print the result as JSON')
     .addOption(new Option('--name <name>', 'name of the file in messages').hideHelp());
@@ -20,6 +21,6 @@ export function restoreCommand(parent: Command): Command {
   return command.action(async (file: string, own: RestoreCommandFlags) => {
     const { stateDir } = command.getOptionValueSource('stateDir') === 'cli' ? own : parent.opts<RestoreCommandFlags>();
     const { runRestore } = await import('./restore-swarm.js');
-    await runRestore(file, { ...own, stateDir });
+    await runRestore(file, { ...own, stateDir, encrypt: own.encrypt && parent.opts<RestoreCommandFlags>().encrypt });
   });
 }

@@ -13,7 +13,7 @@ import type { RestoredSwarm } from '../../features/machines/client/machine.js';
 import { readBackup, type ReadBackup } from '../../features/operator/manager/index.js';
 import { kekOf } from '../../manager/index.js';
 import { refuseUsed } from '../../node/new-state.js';
-import { restoreFrom } from '../../node/restore.js';
+import { refuseClearText, restoreFrom } from '../../node/restore.js';
 import {
   AesGcm,
   BackupCipher,
@@ -32,6 +32,7 @@ export interface RestoreCommandFlags {
   readonly advertiseAddr: string;
   readonly keyFile?: string;
   readonly snapshot?: string;
+  readonly encrypt: boolean;
   readonly dryRun?: boolean;
   readonly json?: boolean;
   readonly name?: string;
@@ -57,6 +58,8 @@ async function restoreSwarm(file: string, flags: RestoreCommandFlags, scratch: s
     (error: unknown) => Promise.reject(refusal(errorText(error).replace(source.path, 'the backup'))),
   );
   const isKept = await hasManagerOf(backup, stateDir, disk);
+  const place = { stateDir, advertiseAddr, encrypt: flags.encrypt };
+  if (!isKept) refuseClearText(backup, place);
   const { host, port } = splitHostPort(advertiseAddr);
   const key = backup.store.clusters.map(kekOf)[0]?.key;
   const result = {
@@ -74,7 +77,7 @@ async function restoreSwarm(file: string, flags: RestoreCommandFlags, scratch: s
     const base = { disk, clock: new SystemClock(), random: new CryptoRandom(), log: SILENT_LOGGER };
     const deps = { ...base, crypto: WEB_CRYPTO, aead: new AesGcm(), https: new NodeHttpsClient() };
     const layOutMore = rememberStart.bind(undefined, listen, disk);
-    await restoreFrom(backup, { stateDir, advertiseAddr, layOutMore }, deps, NEVER);
+    await restoreFrom(backup, { ...place, layOutMore }, deps, NEVER);
   }
   return { ...result, ...images };
 }

@@ -17,6 +17,7 @@ export interface RestoreFlags {
   readonly advertiseRemoteApi?: string;
   readonly engineApi?: string;
   readonly joinAddr?: string;
+  readonly encrypt?: boolean | undefined;
 }
 
 /**
@@ -44,7 +45,7 @@ export async function restoreFromFlags(
     if (flags.engineApi !== undefined) await rememberStart(flags, deps.disk, staging, restored);
   };
   const { restore } = await import('../../node/restore.js');
-  return restore(resolve(file), { secret, stateDir, advertiseAddr, layOutMore }, all, signal);
+  return restore(resolve(file), { secret, stateDir, advertiseAddr, encrypt: flags.encrypt, layOutMore }, all, signal);
 }
 
 async function secretOf(flags: RestoreFlags, disk: World['deps']['disk']): Promise<readonly Uint8Array[]> {

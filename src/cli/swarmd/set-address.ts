@@ -4,9 +4,16 @@ import { Command } from 'commander';
 
 import { errorText, invalid, NEVER, parseIp, refusal, sleep, type Clock } from '../../base/index.js';
 import { ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
-import { AddressChangeFile } from '../../engine-api/cluster/address-change.js';
-import { interfaceWith, isUnspecifiedAddress, resolveDataPathAddress } from '../../engine-api/cluster/addresses.js';
+import { AddressChangeFile, withChange } from '../../engine-api/cluster/address-change.js';
+import {
+  hostOf,
+  interfaceWith,
+  isUnspecifiedAddress,
+  resolveDataPathAddress,
+} from '../../engine-api/cluster/addresses.js';
+import type { SavedStart } from '../../engine-api/cluster/state-file.js';
 import { StateFile } from '../../engine-api/index.js';
+import { becomesPublic } from '../../features/encryption/model/public-hosts.js';
 import { hostInterfaces, NodeDisk, SystemClock, tlsTarget } from '../../platform/index.js';
 import { managerAddress } from './program.js';
 
@@ -25,6 +32,7 @@ interface AddressFlags {
   readonly dataPathAddr?: string;
   readonly manager?: string;
   readonly nat?: boolean;
+  readonly public?: boolean;
 }
 
 /** `swarmd set-address`. It takes `--state-dir` on either side of its name. */
@@ -41,7 +49,8 @@ export function setAddressCommand(parent: Command): Command {
       'address of a manager, if this node reaches none; default port: 2377',
       managerAddress,
     )
-    .option('--nat', 'accept addresses that this machine does not have, because they are forwarded to it');
+    .option('--nat', 'accept addresses that this machine does not have, because they are forwarded to it')
+    .option('--public', 'accept a public address in place of private ones');
   for (const option of parent.options) if (option.name() === 'state-dir') command.addOption(option);
   return command.action(async (own: AddressFlags) => {
     const { stateDir } = command.getOptionValueSource('stateDir') === 'cli' ? own : parent.opts<AddressFlags>();
@@ -49,7 +58,8 @@ export function setAddressCommand(parent: Command): Command {
   });
 }
 
-async function setAddress({ stateDir, advertiseAddr, dataPathAddr, manager = '', nat }: AddressFlags): Promise<void> {
+async function setAddress(flags: AddressFlags): Promise<void> {
+  const { stateDir, advertiseAddr, dataPathAddr, manager = '', nat } = flags;
   const change = {
     advertiseHost: ownHost('--advertise-addr', advertiseAddr, nat),
     dataPathHost: ownHost('--data-path-addr', dataPathAddr, nat),
@@ -60,12 +70,14 @@ async function setAddress({ stateDir, advertiseAddr, dataPathAddr, manager = '',
   }
   const directory = resolve(stateDir, ENGINE_NODE_DIRECTORY);
   const disk = new NodeDisk();
-  if (!(await new StateFile(directory, { disk }).exists())) {
+  const saved = await new StateFile(directory, { disk }).read();
+  if (saved === undefined) {
     throw refusal(
       `${stateDir} holds no node of a swarmd with --engine-api: check --state-dir, and run this as root. ` +
         'Without --engine-api, restart swarmd with --advertise-remote-api or --join-addr instead',
     );
   }
+  if (flags.public !== true) refusePublic(saved, withChange(saved, change, hostInterfaces()));
   const file = new AddressChangeFile(directory, { disk });
   await file.add(change);
   process.stdout.write('The change is stored. Waiting for swarmd to apply it; start swarmd if it is stopped.\n');
@@ -75,6 +87,21 @@ async function setAddress({ stateDir, advertiseAddr, dataPathAddr, manager = '',
     : 'swarmd has not applied it yet. It does so at its next start. If it is running, see its log.';
   process.stdout.write(`${outcome}\n${change.advertiseHost && AFTER_MOVE}`);
   if (manager !== '') await warnIfUnreachable(manager, clock);
+}
+
+/** A node that reaches no manager cannot ask whether the swarm's networks are encrypted. */
+function refusePublic(before: SavedStart, after: SavedStart): void {
+  const host = dataHostOf(after);
+  if (!becomesPublic([dataHostOf(before)], [host])) return;
+  throw refusal(
+    `the containers' traffic would cross the public address ${host}, in clear text unless their networks are ` +
+      'encrypted: give a private --data-path-addr, or accept that with --public',
+  );
+}
+
+/** A node without an address of its own uses the one from which it reaches its manager, which is of the same kind. */
+function dataHostOf({ dataPathAddr, advertiseAddr, remoteAddr }: SavedStart): string {
+  return dataPathAddr || hostOf(advertiseAddr || remoteAddr);
 }
 
 /** This is no refusal: when all managers have moved, the others may not listen at their new addresses yet. */

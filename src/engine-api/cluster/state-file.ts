@@ -39,12 +39,16 @@ export class StateFile {
    * @throws SwarmError DataLoss if the file is damaged. It erases nothing then.
    */
   async load(): Promise<SavedStart | undefined> {
+    if (await this.#disk.exists(`${this.#directory}/${CERTIFICATE}`)) return this.read();
+    if (await this.exists()) await this.clear();
+    return undefined;
+  }
+
+  /** The same for another process than the daemon: it erases nothing. */
+  async read(): Promise<SavedStart | undefined> {
     const path = `${this.#directory}/${FILE}`;
     const bytes = await this.#disk.readFile(path).catch(ignoreMissing);
-    if (bytes === undefined || !(await this.#disk.exists(`${this.#directory}/${CERTIFICATE}`))) {
-      if (bytes !== undefined) await this.clear();
-      return undefined;
-    }
+    if (bytes === undefined) return undefined;
     try {
       return decode(new TextDecoder().decode(bytes));
     } catch (error) {

@@ -216,7 +216,7 @@ class SshMachine implements Machine {
   }
 
   async restore(source: RestoreSource, address: string, program: 'staged' | 'installed'): Promise<RestoredSwarm> {
-    const { file, keyFile, snapshot } = source;
+    const { file, keyFile, snapshot, encrypt } = source;
     const folder = `${LOCK}umask 077; mkdir -p ${UPLOADS}`;
     if (keyFile !== undefined)
       await this.#ok('copying the key', `${folder}; cat >${UPLOADS}/key`, { input: { file: keyFile } });
@@ -225,6 +225,7 @@ class SshMachine implements Machine {
       `--name=${file}`,
       ...(keyFile === undefined ? [] : [`--key-file=${UPLOADS}/key`]),
       ...(snapshot === undefined ? [] : [`--snapshot=${snapshot}`]),
+      ...(encrypt === false ? ['--no-encrypt'] : []),
       ...(program === 'staged' ? ['--dry-run'] : []),
     ];
     const swarmd = `${program === 'staged' ? `${STAGED}/root` : INSTALLED}/bin/swarmd`;

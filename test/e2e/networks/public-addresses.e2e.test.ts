@@ -1,3 +1,5 @@
+import { writeFile } from 'node:fs/promises';
+
 import { beforeAll, expect } from 'vitest';
 
 import { espProbe } from '../../../src/platform/network/esp-support.js';
@@ -5,8 +7,8 @@ import { runCommand, words, type DockerCli } from '../../support/engines/docker-
 import { startEngines } from '../../support/engines/engines.js';
 import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
 import { useLab } from '../../support/lab/lab.js';
-import { swarmctlInside } from '../../support/lab/swarmctl.js';
-import type { Swarmd } from '../../support/lab/swarmd.js';
+import { swarmctl, swarmctlInside } from '../../support/lab/swarmctl.js';
+import { SWARMD, type Swarmd } from '../../support/lab/swarmd.js';
 import { installedClis, requires } from '../../support/runner/requirements.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
 import { shell } from '../../support/traffic/shell.js';
@@ -21,6 +23,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('nodes with publ
   let ours: DockerCli;
   let stock: DockerCli;
   let privateAddress = '';
+  let namespaceName = '';
 
   const ingressOptions = () => ours.ok(words('network inspect ingress --format {{.Options}}'));
   async function joinStock(): Promise<string> {
@@ -45,6 +48,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('nodes with publ
       await swarmd.start();
       ours = lab.cli(installedClis()[0]?.path ?? '', swarmd);
       privateAddress = namespace.address;
+      namespaceName = namespace.name;
     }
   }, STEP_TIMEOUT_MS);
 
@@ -57,6 +61,28 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('nodes with publ
       await ours.ok(words('swarm leave --force'), HEAVY);
     } else expect(stderr).toContain('start swarmd with --no-encrypt');
     expect(await ours.ok(words('info --format {{.Swarm.LocalNodeState}}'))).toBe('inactive');
+  });
+
+  step('take the place of a private address only on purpose, by set-address or a restore', async () => {
+    const directory = lab.makeDirectory();
+    const run = (line: string) =>
+      runCommand('nsenter', [`--net=/run/netns/${namespaceName}`, SWARMD, ...words(line)], HEAVY);
+    await ours.ok(words(`swarm init --advertise-addr ${privateAddress}`), HEAVY);
+    await writeFile(`${directory}/key`, 'a key of some length');
+    const backup = `${directory}/backup --key-file ${directory}/key`;
+    await swarmctl(swarmd, words(`cluster backup ${backup}`));
+
+    const restore = `restore ${backup} --state-dir ${directory}/state --advertise-addr ${PUBLIC.ours}`;
+    const move = `set-address --state-dir ${swarmd.stateDir} --advertise-addr ${PUBLIC.ours}`;
+    for (const line of [`${restore} --dry-run`, restore, move]) {
+      const refusal = { code: 1, stderr: expect.stringContaining(`would cross the public address ${PUBLIC.ours}`) };
+      expect.soft(await run(line), line).toMatchObject(refusal);
+    }
+    expect(await ours.ok(words('info --format {{.Swarm.NodeAddr}}'))).toBe(privateAddress);
+    for (const line of [`${restore} --no-encrypt`, `${move} --public`])
+      expect(await run(line), line).toMatchObject({ code: 0 });
+    expect(await ours.ok(words('info --format {{.Swarm.NodeAddr}}'))).toBe(PUBLIC.ours);
+    await ours.ok(words('swarm leave --force'), HEAVY);
   });
 
   step('join an unencrypted swarm only once that is chosen, even with stock Docker', async () => {

@@ -19,7 +19,7 @@ export function addMachineCommands(noun: Noun, world: World): void {
         new Option('--manager', 'join as a manager'),
         new Option('--advertise-addr <address>', 'address or interface to advertise to other nodes'),
         packageOption(),
-        new Option('--no-encrypt', 'with --init: leave the traffic between nodes unencrypted'),
+        new Option('--no-encrypt', 'with --init or --restore: leave the traffic between nodes unencrypted'),
         new Option('--no-port-check', 'do not test the ports between it and the other nodes beforehand'),
       ],
     },

@@ -1,4 +1,4 @@
-import { nameOf, type Cluster, type Network } from '../../../api/index.js';
+import { nameOf, type Cluster, type Network, type StoreSnapshot } from '../../../api/index.js';
 import { listOf, parseIp, parseSubnet, subnetContains } from '../../../base/index.js';
 import { clearTextNetworks, encryptsByDefault } from './network-options.js';
 
@@ -40,4 +40,15 @@ export function clearTextObstacle(
     `${danger}, in network ${listOf(clear)}: create those networks again, as "swarmctl cluster doctor" describes, ` +
     `or accept clear text with "${accept}", and turn the option on again for new networks`
   );
+}
+
+/** Whether these addresses take a swarm to the internet. One that was there before stays as it is. */
+export function becomesPublic(before: readonly string[], after: readonly string[]): boolean {
+  return !before.some(isPublicHost) && after.some(isPublicHost);
+}
+
+/** Whether a manager at this host would make the swarm of a backup send clear text that it has not sent before. */
+export function exposesClearText(host: string, { clusters: [cluster], networks, nodes }: StoreSnapshot): boolean {
+  const before = nodes.map(({ status }) => status?.addr ?? '');
+  return becomesPublic(before, [host]) && clearTextObstacle(host, cluster, networks) !== undefined;
 }

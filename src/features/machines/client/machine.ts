@@ -58,6 +58,8 @@ export interface RestoreSource {
   readonly file: string;
   readonly keyFile?: string | undefined;
   readonly snapshot?: string | undefined;
+  /** False accepts clear text at a public address. */
+  readonly encrypt?: boolean | undefined;
 }
 
 /** What `swarmd restore --json` prints. */
