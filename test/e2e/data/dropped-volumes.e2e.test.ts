@@ -17,8 +17,6 @@ const LONG = { timeout: 420_000 };
 const BACKED_UP = { 'com.swarmkit.backup': '@yearly', 'com.swarmkit.backup.test': 'off' };
 const QUICK = { restart: 'always', deploy: { update_config: { monitor: '1s' } } };
 const IDLE = { ...QUICK, command: ['sleep', '9999'], stop_signal: 'SIGKILL' };
-/** The volume of a spread service's image gets no name, so the leader keeps it. */
-const UNNAMED = { deploy: { ...QUICK.deploy, placement: { max_replicas_per_node: 1 } } };
 const OLD_VOLUME = 'm_db-var-lib-postgresql-data';
 
 requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a VOLUME that an image drops', () => {
@@ -41,8 +39,8 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
   }, LONG.timeout);
 
   /** A project, whose `deploy` writes its file anew. */
-  async function projectOf(stack: string, hasBackups = true) {
-    const project = await RestoreProject.withFile(lab, {}, hasBackups ? s3.resticEnv(`bucket-${stack}`) : undefined);
+  async function projectOf(stack: string) {
+    const project = await RestoreProject.withFile(lab, {}, s3.resticEnv(`bucket-${stack}`));
     const control = (command: string, wanted = 0) => project.swarmctl(host.swarmd, command, wanted);
     const write = (file: object) => writeFile(`${project.directory}/compose.yaml`, JSON.stringify(file));
     const deploy = async (file: object, wanted = 0) => {
@@ -72,14 +70,16 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
   });
 
   it('no longer hides the files of the image, and comes back with the earlier one', LONG, async () => {
-    const { directory, control, deploy } = await projectOf('site', false);
+    const { directory, control, deploy } = await projectOf('site');
     const release = async (text: string, volume = '') => {
       await writeFile(`${directory}/index`, text);
-      const named = {
+      const kept = {
         ...IDLE,
         build: { context: '.', dockerfile_inline: `FROM busybox\nCOPY index /www/\n${volume}` },
       };
-      return deploy({ services: { named, kept: { ...named, ...UNNAMED } } });
+      // Beside a volume with backups, the image's volume gets a name.
+      const named = { ...kept, volumes: ['other:/other'] };
+      return deploy({ services: { named, kept }, volumes: { other: { labels: BACKED_UP } } });
     };
     const services = ['site_named', 'site_kept'];
     const served = () => Promise.all(services.map((service) => inTask(service, 'cat', '/www/index')));
@@ -128,7 +128,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
 
   it('is refused by the node if no deployment has seen the image, while the database keeps running', LONG, async () => {
     const { control, write, deploy } = await projectOf('k');
-    await deploy({ services: { db: db(17, UNNAMED) } });
+    await deploy({ services: { db: db(17) } });
     await fill('k_db');
     const container = await containerOf('k_db');
     const refusal = await control(`service update k_db --image ${db(18).image}`, 1);

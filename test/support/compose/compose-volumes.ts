@@ -42,7 +42,7 @@ export async function changeProjectWithVolumes({ hosts: [m1, m2], folder, run }:
 
   await swarmctl(m1.swarmd, words('data assign notes_pg --node m1 --yes'));
   await deploy({});
-  expect(await swarmctl(m1.swarmd, words('data ls'))).toContain('notes_cache-data');
+  expect(await swarmctl(m1.swarmd, words('data ls'))).toMatch(/[\da-f]{64} .*notes_cache/);
   for (const name of ['cache', 'far', 'db']) await inTask(name, 'echo kept >/data/file');
   await swarmctl(m1.swarmd, words('data move notes_pg --to m2'));
   expect(await converged(m1.docker, 'notes_web', 1)).toMatchObject([{ Node: 'm2' }]);

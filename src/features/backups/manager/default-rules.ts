@@ -9,14 +9,13 @@ import {
 } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import { isDefaultBackup } from '../../../specs/job-kinds.js';
-import { isKeptMount } from '../../../specs/kept-mounts.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { fellowVolumes } from '../../data/model/fellow-volumes.js';
 import {
   databaseOf,
   dataRecords,
-  IMAGE_VOLUME_LABEL,
+  isImageMount,
   slotOfVolume,
   volumePattern,
   VolumeUsers,
@@ -102,14 +101,10 @@ function optsOut({ service: { spec }, mount }: Use): boolean {
   const listed = spec?.annotations?.labels[BACKUP_OFF_LABEL]?.split(',').map((name) => name.trim()) ?? [];
   const isOff = ({ source, volumeOptions }: Mount): boolean =>
     listed.includes(source) || volumeOptions?.labels[BACKUP_LABEL] === '';
-  const around = isOfImage(mount)
+  const around = isImageMount(mount)
     ? volumeMountsOf(spec?.task).filter(({ target }) => isWithin(mount.target, target))
     : [];
   return [mount, ...around].some(isOff);
-}
-
-function isOfImage(mount: Mount): boolean {
-  return isKeptMount(mount) || mount.volumeOptions?.labels[IMAGE_VOLUME_LABEL] !== undefined;
 }
 
 /**
@@ -123,7 +118,7 @@ function isRedisCache(record: DataRecord, uses: readonly Use[]): boolean {
     const { command = [], args = [] } = containerOfSpec(spec?.task) ?? {};
     const line = [...command, ...args].map((word) => word || '""').join(' ');
     if (REDIS.logsWrites.test(line)) return false;
-    return isOfImage(mount) || REDIS.evicts.test(line) || REDIS.savesNothing.test(line);
+    return isImageMount(mount) || REDIS.evicts.test(line) || REDIS.savesNothing.test(line);
   });
 }
 

@@ -20,6 +20,7 @@ import { bindService, createClient } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
+import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { putDataRecord } from '../../data/model/index.js';
 import { allDeployments } from '../../stacks/model/index.js';
 import type { DockerResult } from './docker-command.js';
@@ -405,7 +406,39 @@ describe('the VOLUME of an image', () => {
   const NAMED = [{ source: 'shop_db-data', target: '/data', volumeOptions: { labels } }];
   beforeEach(() => void (image = undefined));
 
-  it('gets a name in a new service, whose image is pulled for that', async () => {
+  async function withOnlyOurNodes(): Promise<void> {
+    await world.store.update((tx) => {
+      const node = tx.get('node', 'node1')!;
+      const engine = create(EngineDescriptionSchema, { labels: abilityLabels([PROTOCOL_LEVEL]) });
+      tx.update('node', { ...node, role: NodeRole.MANAGER, description: { ...node.description!, engine } });
+    });
+  }
+
+  it.each([undefined, WITH_VOLUME])('is left to the leader in a new service, without a pull (%#)', async (local) => {
+    await withOnlyOurNodes();
+    image = local;
+    expect(await deployDb({})).toMatchObject({ mounts: [], err: expect.not.stringContaining('gets an empty') });
+    expect(calls.filter(({ line }) => line.startsWith('pull'))).toEqual([]);
+  });
+
+  it('gets a name and a job below a volume with backups, whose files it holds', async () => {
+    await withOnlyOurNodes();
+    const spec = { annotations: { name: 'shop-restic' }, data: Uint8Array.of(1) };
+    await createClient(Control, world.connect()).createSecret({ spec }, { signal: NEVER });
+    const volumes = { all: { name: 'shop_all', labels: { 'com.swarmkit.backup': '@daily' } } };
+    answers['config'] = config(
+      { db: { image: 'store', volumes: [{ type: 'volume', source: 'all', target: '/' }] } },
+      volumes,
+    );
+    expect(await world.run('stack deploy shop --yes --detach')).toMatchObject({ code: 0 });
+    const specs = world.store.view((tx) => tx.find('service', by.all())).map((service) => service.spec);
+    expect(specs.flatMap((one) => one?.annotations?.labels[BACKUP_OF_LABEL] ?? []).sort()).toEqual([
+      'shop_all',
+      'shop_db-data',
+    ]);
+  });
+
+  it('gets a name beside a stock node, and its image is pulled for that', async () => {
     const { err, ...db } = await deployDb({});
     expect(db).toMatchObject({ mounts: NAMED, stays: true });
     expect(err).not.toContain('note:');
@@ -414,7 +447,7 @@ describe('the VOLUME of an image', () => {
   it.each([
     ['below a bind mount', { volumes: [{ type: 'bind', source: '/srv', target: '/', bind: {} }] }],
     [
-      'with a constraint, if an older node may run it',
+      'with a constraint, if a stock node may run it',
       { deploy: { placement: { constraints: ['node.role==worker'] } } },
     ],
   ])('gets a name %s', async (_where, service) => {
@@ -422,11 +455,7 @@ describe('the VOLUME of an image', () => {
   });
 
   it('is left to the leader by a label in a service without the defaults', async () => {
-    await world.store.update((tx) => {
-      const node = tx.get('node', 'node1')!;
-      const engine = create(EngineDescriptionSchema, { labels: abilityLabels([PROTOCOL_LEVEL]) });
-      tx.update('node', { ...node, role: NodeRole.MANAGER, description: { ...node.description!, engine } });
-    });
+    await withOnlyOurNodes();
     await putDb(undefined);
     image = WITH_VOLUME;
     expect(await deployDb({})).toMatchObject({ mounts: [], err: expect.not.stringContaining('gets an empty') });
@@ -480,7 +509,7 @@ describe('the VOLUME of an image', () => {
     });
   });
 
-  it.each(['this machine', 'the task'])('only gets a note on an older node, if %s knows it', async (knower) => {
+  it.each(['this machine', 'the task'])('only gets a note on a stock node, if %s knows it', async (knower) => {
     await putDb(undefined, 'node1');
     if (knower === 'this machine') image = WITH_VOLUME;
     else {

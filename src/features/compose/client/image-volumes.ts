@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { containerOfSpec, NodeSpec_Availability, taskState, TaskState, type Mount } from '../../../api/index.js';
+import { containerOfSpec, taskState, TaskState, type Mount } from '../../../api/index.js';
 import { Code, isSwarmError, within } from '../../../base/index.js';
 import { openTask } from '../../../rpc/index.js';
 import { isKeptMount } from '../../../specs/kept-mounts.js';
@@ -12,14 +12,7 @@ import { localImagesOf, type BuiltImages } from '../model/builds.js';
 import { hasComposeDefaults, managersRunSwarmd } from '../model/defaults.js';
 import { leaveVolume } from '../model/dropped-volumes.js';
 import { volumeKeyFor } from '../model/mounts.js';
-import {
-  deployedAs,
-  deployedContainer,
-  deployedImage,
-  isConstrained,
-  isSpread,
-  type DeployTarget,
-} from '../model/placement.js';
+import { deployedAs, deployedContainer, deployedImage, isSpread, type DeployTarget } from '../model/placement.js';
 import {
   isGlobal,
   isJob,
@@ -31,6 +24,7 @@ import {
 } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import type { Toolchain } from './deps.js';
+import { hasBackedUpVolume } from './service-backups.js';
 
 /** The timeout for inspecting a task's container. It is short, because the answer only leads to a note or a label. */
 const INSPECT_MS = 5_000;
@@ -52,11 +46,8 @@ interface ImageVolumes {
 }
 
 /**
- * Turns each `VOLUME` of a new service's image into a named volume. Compose passes such an anonymous volume on to the
- * next container, but in a swarm each new task would get an empty volume. An existing service, or a service whose image
- * this machine lacks, gets no names. Its node reports the anonymous volumes instead, and the leader mounts them in
- * later tasks. That cannot replace the names: a stock node reports nothing, and the backup of a labelled volume must
- * include an image's volume below it from the first deployment on, or it would lack the database.
+ * Mounts the named volumes for the `VOLUME`s of images. Usually there are none: the node reports its task's anonymous
+ * volumes, and the leader mounts them in later tasks. A name that a service has got stays.
  *
  * A volume whose path a new image does not declare is no longer mounted. If this machine cannot know that image, the
  * mount stays in the spec, and the node leaves it out.
@@ -114,9 +105,8 @@ export async function withImageVolumes(
 }
 
 /**
- * Pulls images to learn their `VOLUME`s: the missing ones of new services, and the new ones of services that have such
- * volumes. It skips new services that may not run on the manager, unless the swarm has a stock node, where their files
- * would be lost. A failed pull is ignored, because the nodes may have the image or a login for it.
+ * Pulls images to learn their `VOLUME`s: the missing ones of services that get named volumes, and the new ones of
+ * services that have such volumes. A failed pull is ignored, because the nodes may have the image or a login for it.
  * @returns whether the project has such services.
  */
 export async function pullNewImages(
@@ -127,9 +117,7 @@ export async function pullNewImages(
   const newServices = namedServicesOf(project).filter(
     (namedService) => !isJob(namedService) && getsNamedVolumes(namedService, deployTarget),
   );
-  const availability = deployTarget.nodes.find(({ id }) => id === deployTarget.nodeId)?.spec?.availability;
   const localImageOf = localImages(deps, project);
-  const mayLeaveOut = allNodesReport(deployTarget);
   // A tag on this machine may be outdated, so these images are pulled even if it has them.
   const changed = namedServicesOf(project).filter(
     (namedService) =>
@@ -138,9 +126,9 @@ export async function pullNewImages(
       hasHadVolumes(namedService, deployTarget),
   );
   const images = new Set(changed.flatMap(({ service }) => service.image ?? []));
-  for (const namedService of mayLeaveOut && availability === NodeSpec_Availability.DRAIN ? [] : newServices) {
+  for (const namedService of newServices) {
     const { image } = namedService.service;
-    if (image === undefined || (mayLeaveOut && isConstrained(namedService))) continue;
+    if (image === undefined) continue;
     if (deps.services?.includes(namedService.name) !== false && (await localImageOf(namedService)) === undefined)
       images.add(image);
   }
@@ -173,12 +161,13 @@ function hasHadVolumes(namedService: NamedService, deployTarget: DeployTarget): 
 }
 
 /**
- * Whether the `VOLUME`s of the service's image may become named volumes. That needs a new service with at most one
- * task.
+ * Whether the `VOLUME`s of a new service's image need names before its first task: a stock node reports no anonymous
+ * volume, and the backup job of a volume must cover one that lies inside it.
  */
 function getsNamedVolumes(namedService: NamedService, deployTarget: DeployTarget): boolean {
   const isNew = deployedAs(namedService, deployTarget) === undefined;
-  return isNew && mayKeep(namedService) && !isLeaderStock(deployTarget.nodes);
+  const needsNames = !allNodesReport(deployTarget) || hasBackedUpVolume(namedService);
+  return isNew && needsNames && mayKeep(namedService) && !isLeaderStock(deployTarget.nodes);
 }
 
 /**

@@ -3,7 +3,7 @@ import { CRON_LABEL } from '../../../specs/labels.js';
 import { BACKUP_LABEL, BACKUP_OF_LABEL, seriesOf, serviceNameFor, TURN_SECONDS } from '../../backups/model/index.js';
 import { IMAGE_VOLUME_LABEL } from '../../data/model/index.js';
 import { NAME_LENGTH_MAX } from '../../jobs/manager/index.js';
-import { namedServicesOf, type Project, type ProjectService } from '../model/project.js';
+import { namedServicesOf, type NamedService, type Project, type ProjectService } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 
 /**
@@ -50,6 +50,10 @@ export function noteDifferentSchedules(project: Project, remarks: Remarks): void
     const text = 'they have different backup schedules, and are captured at one instant only when those coincide';
     remarks.note('backup-label', `services.${name}.volumes`, text, { remedy: `give them the same ${BACKUP_LABEL}` });
   }
+}
+
+export function hasBackedUpVolume({ service, project }: NamedService): boolean {
+  return service.volumes?.some(({ source = '' }) => jobOf(project, source) !== undefined) === true;
 }
 
 function jobOf({ services }: Project, key: string): ProjectService | undefined {
