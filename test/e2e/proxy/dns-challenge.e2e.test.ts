@@ -10,7 +10,7 @@ import { useLab } from '../../support/lab/lab.js';
 import { curl } from '../../support/proxy/pebble.js';
 import { eventually } from '../../support/networks/probes.js';
 import { ProxyLab } from '../../support/proxy/proxy-lab.js';
-import { RATE_LIMIT, startRateLimiter } from '../../support/proxy/rate-limiter.js';
+import { RATE_LIMIT, startRateLimiter } from '../../support/proxy/before-pebble.js';
 import { LEGO, requires } from '../../support/runner/requirements.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
 
