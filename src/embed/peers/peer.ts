@@ -133,19 +133,26 @@ export class Peer {
   }
 
   /** Returns whether the next round is due at once. */
-  #step(answers: Answers, signal: AbortSignal): Promise<boolean> {
+  async #step(answers: Answers, signal: AbortSignal): Promise<boolean> {
     if (this.#stage === 'empty') return this.#leaveEmpty(answers, signal);
-    return this.#stage === 'forming' ? this.#form(answers) : this.#awaitMajority(answers);
-  }
-
-  async #awaitMajority(answers: Answers): Promise<boolean> {
-    const { local, current } = this.#deps;
-    if (current.node?.isRemoved === true) {
+    if (this.#deps.current.node?.isRemoved === true || this.#hasBeenStranded(answers)) {
       await this.#erase();
       return true;
     }
-    const { state, error } = local.status();
+    const { state, error } = this.#deps.local.status();
     if (state === 'error') throw refusal(error);
+    return this.#stage === 'forming' ? this.#form(answers) : this.#awaitMajority(answers);
+  }
+
+  /** A member is never stranded. */
+  #hasBeenStranded(answers: Answers): boolean {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#strandedSinceMs = isStranded(this.#greeting(), answers) ? Math.min(this.#strandedSinceMs, nowMs) : Infinity;
+    return nowMs - this.#strandedSinceMs >= STRANDED_MS;
+  }
+
+  #awaitMajority(answers: Answers): boolean {
+    const { local, current } = this.#deps;
     const others = strangers(this.#greeting(), answers);
     if (others.length > 0) {
       throw refusal(
@@ -153,7 +160,7 @@ export class Peer {
           'keep the directory with your data, and give the other peers empty ones',
       );
     }
-    if (current.node?.view().role === 'swarm-worker' && state === 'active')
+    if (current.node?.view().role === 'swarm-worker' && local.status().state === 'active')
       throw refusal('stateDir: it holds a worker, and each peer is a manager: give this one an empty directory');
     return this.#waitFor('a majority of the peers must be managers of this swarm');
   }
@@ -193,17 +200,7 @@ export class Peer {
   }
 
   async #form(answers: Answers): Promise<boolean> {
-    const { local, current, clock } = this.#deps;
-    const own = this.#greeting();
-    const nowMs = clock.monotonicMs();
-    this.#strandedSinceMs = isStranded(own, answers) ? Math.min(this.#strandedSinceMs, nowMs) : Infinity;
-    if (nowMs - this.#strandedSinceMs >= STRANDED_MS || current.node?.isRemoved === true) {
-      await this.#erase();
-      return true;
-    }
-    const { state, error } = local.status();
-    if (state === 'error') throw refusal(error);
-    if (!isFormed(own, answers)) return this.#waitFor('the swarm is forming');
+    if (!isFormed(this.#greeting(), answers)) return this.#waitFor('the swarm is forming');
     await this.#mark.clear();
     this.#stage = 'member';
     return true;
