@@ -43,9 +43,9 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     const project = await RestoreProject.withFile(lab, {}, s3.resticEnv(`bucket-${stack}`));
     const control = (command: string, wanted = 0) => project.swarmctl(host.swarmd, command, wanted);
     const write = (file: object) => writeFile(`${project.directory}/compose.yaml`, JSON.stringify(file));
-    const deploy = async (file: object, wanted = 0) => {
+    const deploy = async (file: object, wanted = 0, flags = '') => {
       await write(file);
-      return control(`stack deploy ${stack} --yes`, wanted);
+      return control(`stack deploy ${stack} --yes ${flags}`, wanted);
     };
     return { directory: project.directory, control, write, deploy };
   }
@@ -71,7 +71,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
 
   it('no longer hides the files of the image, and comes back with the earlier one', LONG, async () => {
     const { directory, control, deploy } = await projectOf('site');
-    const release = async (text: string, volume = '') => {
+    const release = async (text: string, volume = '', flags = '') => {
       await writeFile(`${directory}/index`, text);
       const kept = {
         ...IDLE,
@@ -79,7 +79,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
       };
       // Beside a volume with backups, the image's volume gets a name.
       const named = { ...kept, volumes: ['other:/other'] };
-      return deploy({ services: { named, kept }, volumes: { other: { labels: BACKED_UP } } });
+      return deploy({ services: { named, kept }, volumes: { other: { labels: BACKED_UP } } }, 0, flags);
     };
     const services = ['site_named', 'site_kept'];
     const served = () => Promise.all(services.map((service) => inTask(service, 'cat', '/www/index')));
@@ -90,13 +90,13 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     const containers = await Promise.all(services.map(containerOf));
     await release('two', 'VOLUME /www');
     expect(await Promise.all(services.map(containerOf))).toEqual(containers);
-    const printed = await release('three');
+    const printed = await release('three', '', '--lose PRINTED');
     expect(printed).toContain('site_named-www');
     expect(printed).toMatch(/site_kept does not\s+declare\s+VOLUME\s+\/www/);
     expect(await served()).toEqual(['three', 'three']);
     await control('stack rollback site --yes');
     expect(await served()).toEqual(['mine', 'mine']);
-    await release('four');
+    await release('four', '', '--lose PRINTED');
     expect(await release('five')).not.toContain('VOLUME');
     await release('six', 'VOLUME /www');
     expect(await served()).toEqual(['mine', 'mine']);
@@ -131,9 +131,12 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     await deploy({ services: { db: db(17) } });
     await fill('k_db');
     const container = await containerOf('k_db');
-    const refusal = await control(`service update k_db --image ${db(18).image}`, 1);
+    const update = `service update k_db --image ${db(18).image}`;
+    const ofLeader = await control(update, 1);
+    const refusal = await control(`${update} --lose PRINTED`, 1);
     expect([await containerOf('k_db'), await state('k_db')]).toEqual([container, '50|/var/lib/postgresql/data']);
     const [, name] = /"name:\s+(\w{64})"/.exec(refusal) ?? [];
+    expect(ofLeader).toContain(name);
     const file = (version: number, path: string) => ({
       services: { db: db(version, { volumes: [`pg:${path}`] }) },
       volumes: { pg: { name, labels: BACKED_UP } },
@@ -141,7 +144,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     await deploy(file(17, '/var/lib/postgresql/data'));
     await control(`data backup ${name}`);
     await write(file(18, '/var/lib/postgresql'));
-    await control('stack deploy k db --detach --yes');
+    await control('stack deploy k db --detach --yes --lose PRINTED');
     await control(`data restore ${name} --method dump --yes`);
     expect(await state('k_db')).toBe('50|/var/lib/postgresql/18/docker');
   });

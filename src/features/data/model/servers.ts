@@ -11,6 +11,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { isWithin } from '../../../base/index.js';
 import { writtenMounts, type WrittenMount } from './database-mounts.js';
 import type { Database } from './databases.js';
 import { DATA_SHARED_LABEL } from './labels.js';
@@ -102,7 +103,11 @@ export function servedFiles(spec: Service['spec']): WrittenMount | undefined {
   if (sharesData(spec?.annotations)) return undefined;
   const { program, mounts } = serviceAsWriter({ id: 'id', spec });
   const isServer = ({ database }: WrittenMount): boolean => database === program.serves || program.commandLine === '';
-  return mounts.find((mount) => mount.database !== undefined && isServer(mount) && !isNewInEachTask(mount));
+  const served = mounts.filter((mount) => mount.database !== undefined && isServer(mount) && !isNewInEachTask(mount));
+  // The volume of an image's VOLUME hides a part of the volume around it.
+  const hides = (inner: WrittenMount, outer: WrittenMount): boolean =>
+    inner !== outer && isWithin(inner.target, outer.target) && inner.isChosen === outer.isChosen;
+  return served.find((mount) => !served.some((other) => hides(other, mount)));
 }
 
 /** Whether the mount's name or directory contains the task's id or name, so that each task gets different files. */

@@ -1,4 +1,5 @@
 import {
+  containerOfSpec,
   DataLoss_Kind,
   imageOfSpec,
   nameOf,
@@ -9,7 +10,7 @@ import {
 } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { lossOfKind } from '../../../../specs/losses.js';
-import { byLastUse, dataRecord, servedFiles } from '../../../data/model/index.js';
+import { byLastUse, dataRecord, droppedDatabaseRemedy, isImageMount, servedFiles } from '../../../data/model/index.js';
 import { problemWith, type Change, type Problem } from './change.js';
 import { successions } from './left-volumes.js';
 
@@ -49,6 +50,8 @@ function hasServed({ tx, facts }: Change, service: Service, volume: string): boo
 
 function upgradeSteps({ spec }: Service, { source, isVolume }: { source: string; isVolume: boolean }): string {
   if (!isVolume || stackOf(spec) === undefined) return '';
+  const ofImage = containerOfSpec(spec?.task)?.mounts.find((mount) => mount.source === source && isImageMount(mount));
+  if (ofImage !== undefined) return `, or ${droppedDatabaseRemedy(ofImage)}`;
   const backUp = commandLine(argv`swarmctl data backup ${source}`);
   const restore = commandLine(argv`swarmctl data restore ${source} --method dump`);
   return `. To upgrade, stop its clients; run ${backUp}; make this change with --detach and --lose; then run ${restore}`;
