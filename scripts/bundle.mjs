@@ -122,7 +122,8 @@ async function bundle(input, output, plugins = []) {
   });
   // Functions and classes keep their names, for stack traces and profiles.
   const mangle = { toplevel: true, keepNames: { function: true, class: true } };
-  const minify = { compress: true, mangle, codegen: { removeWhitespace: true } };
+  // For an uncaught error, Node.js prints the line that made it. So the libraries keep their short lines.
+  const minify = { compress: true, mangle, codegen: { removeWhitespace: input !== LIBRARIES } };
   const { output: files } = await bundled.generate({ minify, ...output });
   await bundled.close();
   for (const { moduleIds } of files) for (const module of moduleIds) bundledModules.add(module);

@@ -35,6 +35,13 @@ it('has one ClientError in all that it exports', async () => {
   expect(await node('--input-type=module', '--eval', script)).toBe('true true true\n');
 });
 
+it('prints a few short lines for an error that nobody catches', async () => {
+  const script = "await (await import('swarmkit-ts/node')).startNode({});";
+  const printed = await node('--input-type=module', '--eval', script).catch((error: Error) => error.message);
+  expect(printed).toContain('stateDir');
+  expect(printed.length).toBeLessThan(3_000);
+});
+
 it('runs modules in threads, updates them and loses a node with examples/own-executor.ts', async () => {
   const output = await node('examples/own-executor.ts');
   expect(output).toMatch(/^version 1 runs on a, b, c\nversion 2 runs on .*\n/);
