@@ -2,6 +2,7 @@ import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
 import { Code, SwarmError } from '../../base/index.js';
+import { PRODUCT_VERSION } from '../product.js';
 import { encodeTimeout, isGrpc, readMetadata, readTimeout, requestHeaders } from './metadata.js';
 import { httpStatusError, readStatus, resetError, statusTrailers } from './status.js';
 
@@ -85,7 +86,7 @@ describe('the headers of a call', () => {
       ':path': '/s/M',
       ':authority': 'a',
       'content-type': 'application/grpc',
-      'user-agent': 'grpc-swarmkit-ts',
+      'user-agent': `grpc-swarmkit-ts/${PRODUCT_VERSION}`,
       te: 'trailers',
       'grpc-timeout': '10m',
       redirect: 'true',

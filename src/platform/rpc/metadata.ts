@@ -2,9 +2,11 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http2';
 
 import { Code, SwarmError } from '../../base/index.js';
 import type { CallHead } from '../../rpc/index.js';
+import { PRODUCT_VERSION } from '../product.js';
 
 const CONTENT_TYPE = 'application/grpc';
-const USER_AGENT = 'grpc-swarmkit-ts';
+/** With the release, a later manager can refuse a client that has become too old. */
+const USER_AGENT = `grpc-swarmkit-ts/${PRODUCT_VERSION}`;
 
 /** Headers of the protocol itself, which are not metadata. */
 const RESERVED = /^(:|grpc-|te$|content-type$|user-agent$|connection$)/;
