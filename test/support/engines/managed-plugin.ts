@@ -25,7 +25,7 @@ ln -s busybox $1/bin/umount
 cp -r $3/dist/api $3/dist/base $1/app/dist/
 cp -r $3/test/csi-hostpath $1/app/test/
 cp -r $3/node_modules/@bufbuild/protobuf $1/app/node_modules/@bufbuild/
-cp -r $3/node_modules/tslib $1/app/node_modules/
+cp -r $3/node_modules/tslib $3/node_modules/@exodus $1/app/node_modules/
 cp $3/package.json $1/app/
 `;
 
