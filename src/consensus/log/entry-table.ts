@@ -15,6 +15,8 @@ export class EntryTable<Segment> {
   #baseTerm = 0n;
   #lastIndex = 0n;
   #locations: EntryLocation<Segment>[] = [];
+  /** A running total of the entries' sizes, in bytes: its value at the base, and then after each entry. */
+  #totals = [0];
 
   /** Index of the oldest entry, or of the next one if there is none. */
   get firstIndex(): bigint {
@@ -41,6 +43,16 @@ export class EntryTable<Segment> {
     return index === this.#baseIndex ? this.#baseTerm : this.get(index)?.term;
   }
 
+  /** The size of the entries after `after`, up to and including `to`. Only those in the table count. */
+  bytesBetween(after: bigint, to: bigint): number {
+    return this.#totalAt(to) - this.#totalAt(after);
+  }
+
+  #totalAt(index: bigint): number {
+    const position = Math.min(Math.max(Number(index - this.#baseIndex), 0), this.#locations.length);
+    return this.#totals[position] ?? 0;
+  }
+
   /** Adds an entry and removes all others from its index on. Returns false if it would leave a gap. */
   put(index: bigint, location: EntryLocation<Segment>): boolean {
     if (index > this.lastIndex + 1n) return false;
@@ -48,7 +60,11 @@ export class EntryTable<Segment> {
       this.reset(index, location.term);
       return true;
     }
-    if (index <= this.#lastIndex) this.#locations.length = Number(index - this.#baseIndex - 1n);
+    if (index <= this.#lastIndex) {
+      this.#locations.length = Number(index - this.#baseIndex - 1n);
+      this.#totals.length = this.#locations.length + 1;
+    }
+    this.#totals.push((this.#totals.at(-1) ?? 0) + location.end - location.start);
     this.#locations.push(location);
     this.#lastIndex = index;
     return true;
@@ -60,6 +76,7 @@ export class EntryTable<Segment> {
     this.#baseTerm = term;
     this.#lastIndex = index;
     this.#locations = [];
+    this.#totals = [0];
   }
 
   /** Removes the entries up to and including `index`, which must be present. */
@@ -67,6 +84,7 @@ export class EntryTable<Segment> {
     const term = this.term(index);
     if (term === undefined || index <= this.#baseIndex) return;
     this.#locations = this.#locations.slice(Number(index - this.#baseIndex));
+    this.#totals = this.#totals.slice(Number(index - this.#baseIndex));
     this.#baseIndex = index;
     this.#baseTerm = term;
   }

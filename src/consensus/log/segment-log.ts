@@ -145,6 +145,11 @@ export class SegmentLog {
     return this.#table.get(index)?.type;
   }
 
+  /** The size on disk of the entries after `after`, up to and including `to`. */
+  bytesBetween(after: bigint, to: bigint): number {
+    return this.#table.bytesBetween(after, to);
+  }
+
   /**
    * Makes entries and hard state durable, together or not at all. The entries must be consecutive. The first may
    * replace an existing one; all later ones are then removed, as Raft requires. One call at a time.

@@ -64,6 +64,16 @@ export async function listSnapshots(disk: Disk, directory: string): Promise<read
   return found.reverse();
 }
 
+/** The size of a snapshot's file, in bytes. */
+export async function snapshotBytes(disk: Disk, { path }: SnapshotName): Promise<number> {
+  const file = await disk.open(path, { create: false, mode: FILE_MODE });
+  try {
+    return await file.size();
+  } finally {
+    await file.close();
+  }
+}
+
 /**
  * Writes a snapshot atomically and durably.
  *

@@ -24,19 +24,20 @@ export function hardState(term: number, commit: number): HardState {
   return { term: BigInt(term), vote: 1n, commit: BigInt(commit) };
 }
 
-/** The encoded actions of a transaction that creates a config with this id. */
-export function creation(id: string): Uint8Array {
+/** The encoded actions of a transaction that creates a config with this id. {@link FakeStore} forgets its data. */
+export function creation(id: string, dataBytes = 0): Uint8Array {
+  const spec = dataBytes === 0 ? {} : { spec: { data: new Uint8Array(dataBytes).fill(1) } };
   const action = create(StoreActionSchema, {
     action: StoreActionKind.STORE_ACTION_CREATE,
-    target: { case: 'config', value: create(ConfigSchema, { id }) },
+    target: { case: 'config', value: create(ConfigSchema, { id, ...spec }) },
   });
   return toBinary(InternalRaftRequestSchema, create(InternalRaftRequestSchema, { action: [action] }));
 }
 
 /** Proposes a creation. Resolves with its index; rejects when it is lost. */
-export function proposeCreation(proposer: Proposer, store: FakeStore, id: string): Promise<bigint> {
+export function proposeCreation(proposer: Proposer, store: FakeStore, id: string, dataBytes = 0): Promise<bigint> {
   return new Promise((resolve, reject) => {
-    proposer.propose(creation(id), {
+    proposer.propose(creation(id, dataBytes), {
       committed: (index) => {
         store.ids.push(id);
         resolve(index);

@@ -127,7 +127,7 @@ export class Member implements CoreOwner, TransportListener {
   #hasEnded = false;
 
   constructor(options: RaftNodeOptions, deps: MemberDeps, start: MemberStart, owner: MemberOwner) {
-    const { policy, timing } = checkOptions(options);
+    const { policy, timing, snapshotIntervalBytes } = checkOptions(options);
     const { clock, random, transport } = deps;
     const { machine, memory, segments, self } = start;
     this.#deps = deps;
@@ -162,7 +162,12 @@ export class Member implements CoreOwner, TransportListener {
     memory.snapshotSource = () => (this.#isReconfiguring ? undefined : this.#sender.capture());
     this.core = new MemberCore(coreOptions(self.raftId, machine.applied, timing), { ...deps, storage: memory }, this);
     this.snapshotter = new Snapshotter(
-      { directory: stateDirectories(options.stateDir).snapshots, index: start.snapshotIndex },
+      {
+        directory: stateDirectories(options.stateDir).snapshots,
+        index: start.snapshotIndex,
+        bytes: start.snapshotBytes,
+        intervalBytes: snapshotIntervalBytes,
+      },
       { ...deps, segments, compact: (index) => this.#compact(index) },
     );
     this.appends = new AppendLoop({
@@ -239,6 +244,10 @@ export class Member implements CoreOwner, TransportListener {
     for (const change of this.#start.changes) {
       this.machine.confState = this.core.act((raw) => raw.applyConfChange(change));
     }
+    // Before the first write, which fails if the log has filled the disk.
+    this.#policy = policyOf(this.#deps.store, this.#defaults);
+    this.#snapshotIfDue();
+    await this.snapshotter.idle();
     this.#deps.transport.start(this);
     this.peers.update(this.machine.membership);
     if (!this.isAlone) return;
@@ -514,10 +523,12 @@ export class Member implements CoreOwner, TransportListener {
       this.#policyIndex = applied;
       this.#policy = policyOf(this.#deps.store, this.#defaults);
     }
-    const policy = this.#policy;
-    if (this.snapshotter.isDue(applied, policy) && !this.#isRestoring) {
-      this.snapshotter.start(this.machine.save(), policy, this.#life.signal);
-    }
+    this.#snapshotIfDue();
+  }
+
+  #snapshotIfDue(): void {
+    if (!this.snapshotter.isDue(this.machine.applied, this.#policy) || this.#isRestoring) return;
+    this.snapshotter.start(this.machine.save(), this.#policy, this.#life.signal);
   }
 
   /** Replaces everything with a snapshot. All earlier work is durable; its committed entries must be applied first. */

@@ -5,6 +5,9 @@ import { checkTiming, type Timing, type TimingOptions } from './timing.js';
 /** Entries applied between two snapshots. Source: SwarmKit. */
 const SNAPSHOT_INTERVAL_ENTRIES = 10_000;
 
+/** Size of the entries after which a snapshot is due however few they are, in bytes. */
+const SNAPSHOT_INTERVAL_BYTES = 32 * 2 ** 20;
+
 /** Entries kept in the log after a snapshot, for followers that lag behind. Source: SwarmKit. */
 const KEPT_ENTRIES = 500;
 
@@ -44,8 +47,10 @@ export interface RaftNodeOptions extends TimingOptions {
    * lost.
    */
   readonly forceNewCluster?: boolean;
-  /** Entries between snapshots until the cluster object sets it; 0 = never. Default 10,000. */
+  /** Entries between snapshots until the cluster object sets it; 0 = no limit. Default 10,000. */
   readonly snapshotIntervalEntries?: number;
+  /** Size of the entries between snapshots of a small state, in bytes. Default 32 MiB. */
+  readonly snapshotIntervalBytes?: number;
   /** Entries kept for slow followers until the cluster object sets it. Default 500. */
   readonly keptEntries?: number;
   /** Snapshots kept besides the newest until the cluster object sets it. Default 0. */
@@ -73,6 +78,7 @@ export interface CheckedOptions {
   readonly policy: SnapshotPolicy;
   readonly timing: Timing;
   readonly memoryBytesMax: number;
+  readonly snapshotIntervalBytes: number;
 }
 
 /** Checks the options. @throws SwarmError InvalidArgument naming the option. */
@@ -88,7 +94,10 @@ export function checkOptions(options: RaftNodeOptions): CheckedOptions {
     keptSnapshots: checkCount('keptSnapshots', options.keptSnapshots ?? 0),
   };
   const memoryBytesMax = Number(checkCount('memoryBytesMax', options.memoryBytesMax ?? MEMORY_BYTES_MAX));
-  return { policy, timing: checkTiming(options), memoryBytesMax };
+  const snapshotIntervalBytes = Number(
+    checkCount('snapshotIntervalBytes', options.snapshotIntervalBytes ?? SNAPSHOT_INTERVAL_BYTES),
+  );
+  return { policy, timing: checkTiming(options), memoryBytesMax, snapshotIntervalBytes };
 }
 
 function checkCount(name: string, value: number): bigint {

@@ -122,7 +122,7 @@ describe('snapshots of a RaftNode', () => {
     expect(again.node.status().members).toHaveLength(1);
   });
 
-  it('are never made with an interval of 0', async () => {
+  it('are not made for small entries with an interval of 0', async () => {
     const running = await start({ ...small, snapshotIntervalEntries: 0 });
     await proposeAll(running, ids(1, 100));
     await clock.settle();

@@ -14,6 +14,7 @@ const NEVER = new AbortController().signal;
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
 const OPTIONS = {
   snapshotIntervalEntries: 25,
+  snapshotIntervalBytes: 800,
   keptEntries: 8,
   segmentBytesMax: 2_000,
   growthBytes: 100,

@@ -25,7 +25,7 @@ describe('a snapshot from another member', () => {
     const disk = new SimDisk();
     await disk.makeDirectory('/snap', 0o700);
     const snapshotter = new Snapshotter(
-      { directory: '/snap', index: 0n },
+      { directory: '/snap', index: 0n, bytes: 0, intervalBytes: 1_000 },
       {
         disk,
         clock: new SimClock(),

@@ -1,19 +1,35 @@
 import { errorText } from '../../base/index.js';
-import { type SegmentLog, listSnapshots, writeSnapshot, type SnapshotContents } from '../log/index.js';
+import { type SegmentLog, listSnapshots, snapshotBytes, writeSnapshot, type SnapshotContents } from '../log/index.js';
 import type { LogDeps } from './load-state.js';
 import type { SnapshotPolicy } from './options.js';
 import { contentsOf } from './snapshot-message.js';
 import type { AppliedState } from './state-machine.js';
 
+/** A large state is written again once the log has grown by this multiple of its size, so the cost stays in proportion. */
+const LOG_PER_STATE = 2;
+
+/** The share of the interval in bytes that stays on disk after a snapshot, for followers and watches that lag behind. */
+const KEPT_SHARE = 1 / 4;
+
+export interface SnapshotterOptions {
+  readonly directory: string;
+  /** Index of the newest snapshot; 0 if there is none. */
+  readonly index: bigint;
+  /** Size of that snapshot. */
+  readonly bytes: number;
+  /** Size of the entries between snapshots of a small state. */
+  readonly intervalBytes: number;
+}
+
 /** Writes one snapshot at a time, beside the work of the log, then removes what it makes unnecessary. */
 export class Snapshotter {
   #index: bigint;
+  #bytes: number;
   #attemptedIndex: bigint;
   #running: Promise<void> | undefined;
 
-  /** @param index of the newest snapshot; 0 if there is none. */
   constructor(
-    readonly options: { readonly directory: string; readonly index: bigint },
+    readonly options: SnapshotterOptions,
     readonly deps: LogDeps & {
       readonly segments: SegmentLog;
       /**
@@ -23,6 +39,7 @@ export class Snapshotter {
     },
   ) {
     this.#index = options.index;
+    this.#bytes = options.bytes;
     this.#attemptedIndex = options.index;
   }
 
@@ -31,10 +48,15 @@ export class Snapshotter {
     return this.#index;
   }
 
-  /** Whether enough entries were applied for the next snapshot. A failed one is repeated after another interval. */
-  isDue(appliedIndex: bigint, policy: SnapshotPolicy): boolean {
-    if (policy.intervalEntries === 0n || this.#running !== undefined) return false;
-    return appliedIndex - this.#attemptedIndex >= policy.intervalEntries;
+  /**
+   * Whether the applied entries are many or large enough for the next snapshot. A failed one is repeated after another
+   * interval.
+   */
+  isDue(appliedIndex: bigint, { intervalEntries }: SnapshotPolicy): boolean {
+    if (this.#running !== undefined) return false;
+    if (intervalEntries !== 0n && appliedIndex - this.#attemptedIndex >= intervalEntries) return true;
+    const intervalBytes = Math.max(this.options.intervalBytes, LOG_PER_STATE * this.#bytes);
+    return this.deps.segments.bytesBetween(this.#attemptedIndex, appliedIndex) > intervalBytes;
   }
 
   /** Starts writing. Call only when {@link isDue}. A failure is logged: the log is complete without the snapshot. */
@@ -77,7 +99,7 @@ export class Snapshotter {
   /** Saves a snapshot from another member. The log must then restart after it. */
   async adopt(contents: SnapshotContents, signal: AbortSignal): Promise<void> {
     await this.idle();
-    await writeSnapshot(this.options.directory, contents, this.deps, signal);
+    await this.#write(contents, signal);
     this.#index = contents.metadata.index;
     this.#attemptedIndex = this.#index;
   }
@@ -93,12 +115,27 @@ export class Snapshotter {
   async #save(state: AppliedState, policy: SnapshotPolicy, signal: AbortSignal): Promise<void> {
     const { clock, log, segments } = this.deps;
     const startedMs = clock.monotonicMs();
-    await writeSnapshot(this.options.directory, contentsOf(state), this.deps, signal);
+    await this.#write(contentsOf(state), signal);
     if (state.index > this.#index) this.#index = state.index;
     const durationMs = clock.monotonicMs() - startedMs;
     this.deps.snapshotMade?.(durationMs);
     log.info({ 'raft.index': state.index.toString(), duration_ms: durationMs }, 'wrote a snapshot');
-    if (state.index > policy.keptEntries) await segments.compact(this.deps.compact(state.index - policy.keptEntries));
+    const unneeded = state.index > policy.keptEntries ? this.deps.compact(state.index - policy.keptEntries) : 0n;
+    await segments.compact(this.#lastRemoved(unneeded, state.index));
     await this.removeOlder(Number(policy.keptSnapshots));
+  }
+
+  async #write(contents: SnapshotContents, signal: AbortSignal): Promise<void> {
+    const written = await writeSnapshot(this.options.directory, contents, this.deps, signal);
+    this.#bytes = await snapshotBytes(this.deps.disk, written);
+  }
+
+  /** Entries after `unneeded` leave the disk too if they are too large. Followers then get them from memory. */
+  #lastRemoved(unneeded: bigint, snapshotIndex: bigint): bigint {
+    const keptBytes = KEPT_SHARE * this.options.intervalBytes;
+    const { segments } = this.deps;
+    let last = unneeded < segments.firstIndex ? segments.firstIndex - 1n : unneeded;
+    while (segments.bytesBetween(last, snapshotIndex) > keptBytes) last++;
+    return last;
   }
 }

@@ -2,7 +2,7 @@ import { create, fromBinary, RaftMemberSchema, toBinary, type RaftMember } from 
 import { Code, isUnspecifiedHost, Pace, splitHostPort, SwarmError } from '../../base/index.js';
 import { EMPTY_CONF_STATE, type AnyConfChange, type Entry } from '../../raft/index.js';
 import { fromWireConfState } from '../group/index.js';
-import { SegmentLog } from '../log/index.js';
+import { SegmentLog, snapshotBytes } from '../log/index.js';
 import { nextGenerationTerm } from './generation.js';
 import { type LoadedState, type LogDeps, loadState, logOptions } from './load-state.js';
 import { ENTRIES_ALONE_MAX, type MemoryLog } from './memory-log.js';
@@ -25,6 +25,8 @@ export interface StartState {
   readonly firstPeers: readonly RaftMember[];
   /** Index of the newest snapshot on disk; 0 if there is none. */
   readonly snapshotIndex: bigint;
+  /** Size of that snapshot. */
+  readonly snapshotBytes: number;
   /** Applied membership changes that the core must still make. */
   readonly changes: readonly AnyConfChange[];
   readonly isNew: boolean;
@@ -77,7 +79,16 @@ export async function prepareStart(
     const { term, vote } = segments.hardState;
     const confState = loaded?.snapshot?.contents.metadata.confState;
     parts.memory.setInitialState({ term, vote, commit: parts.machine.applied }, fromWireConfState(confState));
-    return { segments, self, firstPeers, snapshotIndex, changes: replay.changes, isNew: loaded === undefined };
+    const bytes = loaded?.snapshot === undefined ? 0 : await snapshotBytes(deps.disk, loaded.snapshot.name);
+    return {
+      segments,
+      self,
+      firstPeers,
+      snapshotIndex,
+      snapshotBytes: bytes,
+      changes: replay.changes,
+      isNew: loaded === undefined,
+    };
   } catch (error) {
     await segments?.close();
     throw error;
