@@ -38,5 +38,7 @@ it.each([
       status: { state: TaskState.PENDING, err: 'no suitable node' },
     }),
   ];
-  expect(replicasWithoutNode(service, tasks, () => nodes).map((replica) => replica.awaited)).toEqual(awaited);
+  expect([...replicasWithoutNode(service, tasks, () => nodes).values()].map((replica) => replica.awaited)).toEqual(
+    awaited,
+  );
 });

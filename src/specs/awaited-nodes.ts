@@ -36,19 +36,26 @@ interface AwaitedNode {
   readonly node: Node | undefined;
 }
 
-/** @param nodes all of the swarm. It is called only if a task has found no node. */
+/**
+ * The waiting replicas by their keys.
+ * @param nodes all of the swarm. It is called only if a task has found no node.
+ */
 export function replicasWithoutNode(
   service: Service,
   tasks: readonly Task[],
   nodes: () => readonly Node[],
-): readonly WaitingReplica[] {
-  if (!tasks.some(hasNoNode)) return [];
+): ReadonlyMap<string, WaitingReplica> {
+  const waiting = new Map<string, WaitingReplica>();
+  if (!tasks.some(hasNoNode)) return waiting;
   const all = nodes();
-  return replicasOf(service, tasks).flatMap((replica) => {
+  const nodesById = new Map(all.map((node) => [node.id, node]));
+  const lacking = lackingNode(service, all);
+  for (const replica of replicasOf(service, tasks)) {
     const isPending = replica.live.length > 0 && replica.live.every(hasNoNode);
-    const awaited = isPending ? awaitedNode(service, replica, all) : undefined;
-    return awaited === undefined ? [] : { ...replica, ...awaited };
-  });
+    const awaited = isPending ? awaitedNode(service, replica, nodesById, lacking) : undefined;
+    if (awaited !== undefined) waiting.set(replica.key, { ...replica, ...awaited });
+  }
+  return waiting;
 }
 
 /** Whether the service's current program has run in the replica. That of a job must have completed. */
@@ -63,17 +70,19 @@ function hasNoNode({ nodeId, status }: Task): boolean {
   return nodeId === '' && status?.state === TaskState.PENDING && status.err !== '';
 }
 
-function awaitedNode(service: Service, { tasks }: Replica, nodes: readonly Node[]): AwaitedNode | undefined {
-  const nodeOf = (id: string | undefined): Node | undefined => nodes.find((node) => node.id === id);
+function awaitedNode(
+  service: Service,
+  { tasks }: Replica,
+  nodes: ReadonlyMap<string, Node>,
+  lacking: Node | undefined,
+): AwaitedNode | undefined {
   const pin = pinOf(service.spec?.task);
   if (pin !== '')
-    return nodeOf(pin) === undefined
-      ? { awaited: 'a node that was removed', node: undefined }
-      : unavailable(nodeOf(pin));
-  const last = nodeOf(tasks.find(({ nodeId }) => nodeId !== '')?.nodeId);
+    return nodes.has(pin) ? unavailable(nodes.get(pin)) : { awaited: 'a node that was removed', node: undefined };
+  const last = nodes.get(tasks.find(({ nodeId }) => nodeId !== '')?.nodeId ?? '');
   // The next task may only wait for the volume or the port of the last one.
   const isStopping = tasks.some((task) => task.nodeId === last?.id && !hasEnded(task));
-  return unavailable(last) ?? (isStopping ? undefined : unavailable(lackingNode(service, nodes)));
+  return unavailable(last) ?? (isStopping ? undefined : unavailable(lacking));
 }
 
 /** An unavailable node without which the service's placement allows too few tasks. */

@@ -178,15 +178,16 @@ function membersIn(service: Service, swarm: SwarmObjects): readonly Member[] {
     if (task !== undefined && node !== undefined && !isDown(node) && !isDrained(node)) {
       return { ...member, kind: node.status?.state === NodeStatus_State.READY ? 'healthy' : 'unknown', task };
     }
-    const awaited = waiting.find(({ key }) => key === replica.key)?.awaited;
+    const awaited = waiting.get(replica.key)?.awaited;
     if (awaited !== undefined) return { ...member, kind: 'without node', awaited };
     // Its node was just lost, or the scheduler has yet to look at its next task.
     const isUndecided = task !== undefined || replica.live.some(({ nodeId, status }) => nodeId === '' && !status?.err);
     const isComing = isUndecided || (isUpdating(service) && isStarting(replica));
     return { ...member, kind: isComing ? 'starting' : 'unhealthy' };
   });
+  const taken = new Set(existing.map(({ slot }) => slot));
   const absent = Array.from({ length: wanted }, (_, at) => BigInt(at + 1))
-    .filter((slot) => !existing.some((member) => member.slot === slot))
+    .filter((slot) => !taken.has(slot))
     .slice(0, Math.max(0, wanted - existing.length));
   const kind = isStopped ? 'stopped' : 'unhealthy';
   return [

@@ -182,7 +182,8 @@ export class NodeInfo {
   /** Records that a task failed here. Returns the number of recent failures of its service version. */
   noteFailure(task: Task, nowMs: number): number {
     const key = failureKey(task);
-    const recent = (this.#failures.get(key) ?? []).filter((at) => nowMs - at < FAILURES_WINDOW_MS);
+    const recent = this.#failures.get(key) ?? [];
+    recent.splice(0, expiredCount(recent, nowMs));
     recent.push(nowMs);
     this.#failures.set(key, recent);
     for (const [other, times] of this.#failures) {
@@ -195,7 +196,7 @@ export class NodeInfo {
   recentFailures(task: Task, nowMs: number): number {
     if (this.#failures.size === 0) return 0;
     const times = this.#failures.get(failureKey(task)) ?? [];
-    return times.filter((at) => nowMs - at <= FAILURES_WINDOW_MS).length;
+    return times.length - expiredCount(times, nowMs);
   }
 
   /** Copies the failures that another instance has noted for the same node. */
@@ -246,6 +247,12 @@ export class NodeInfo {
     this.#generic = new GenericResourcePool(this.#node.description?.resources?.generic ?? []);
     for (const task of this.#tasks.values()) this.#generic.take(task.assignedGenericResources);
   }
+}
+
+/** How many of these times, which begin with the oldest, no longer count. */
+function expiredCount(times: readonly number[], nowMs: number): number {
+  const firstRecent = times.findIndex((at) => nowMs - at <= FAILURES_WINDOW_MS);
+  return firstRecent < 0 ? times.length : firstRecent;
 }
 
 function failureKey(task: Task): string {

@@ -95,7 +95,7 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
     };
   }
   const tasks = tx.find('task', by.service(serviceId));
-  const isWithoutNode = replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).length > 0;
+  const isWithoutNode = replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).size > 0;
   const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks) && !isWithoutNode;
   const store = (change: DeployedService_Change): DeployedService => {
     const desired = { serviceId, spec: withForceUpdate(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };

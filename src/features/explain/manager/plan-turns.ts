@@ -28,7 +28,7 @@ function nodeOfSlots(
 ): string | undefined {
   if (changes.some(({ field }) => PLACING_FIELD.test(field))) return undefined;
   const waiting = replicasWithoutNode(service, tx.find('task', by.service(service.id)), objectsIn(tx).nodes);
-  const awaited = slots.map((slot) => waiting.find(({ key }) => key === slot)?.awaited);
+  const awaited = slots.map((slot) => waiting.get(slot)?.awaited);
   return awaited.includes(undefined) ? undefined : awaited[0];
 }
 

@@ -35,7 +35,7 @@ export function lostNodeCauseId(
     const ofData = dataCauseId(tx, task);
     // The remedy for the node does not cover bind mounts.
     if (ofData !== undefined || lostNodeRemedy(tx, task) !== undefined) return ofData;
-    const node = waiting.find(({ key }) => key === replica?.key)?.node;
+    const node = waiting.get(replica?.key ?? '')?.node;
     return node !== undefined && isDown(node) ? nodeFindingId(node.id) : undefined;
   });
   return causeIds.includes(undefined) ? undefined : causeIds[0];

@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
 import { IPV6_LABEL } from './labels.js';
 
 /**
@@ -22,10 +23,12 @@ export type Ipv6Relay = 'plain' | 'proxy-protocol';
 /** How nodes relay IPv6 clients to this port of the routing mesh. Undefined if they do not. */
 export function ipv6RelayOf(spec: TaskSpec | undefined, port: PortConfig): Ipv6Relay | undefined {
   const value = containerLabelsOf(spec)[IPV6_LABEL];
-  if (value === undefined || !canBeRelayed(port)) return undefined;
+  if (spec === undefined || value === undefined || !canBeRelayed(port)) return undefined;
   if (value === 'proxy-protocol') return port.protocol === PortConfig_Protocol.TCP ? value : 'plain';
-  return value === 'true' || entriesOf(value).includes(entryOf(port)) ? 'plain' : undefined;
+  return value === 'true' || listedPorts(spec).has(entryOf(port)) ? 'plain' : undefined;
 }
+
+const listedPorts = cached((spec: TaskSpec) => new Set(entriesOf(containerLabelsOf(spec)[IPV6_LABEL] ?? '')));
 
 /** The address for the task's ports in host mode. Undefined for all addresses, of IPv4 and IPv6. */
 export function hostPortAddressOf(spec: TaskSpec | undefined): string | undefined {
@@ -41,7 +44,7 @@ export function checkIpv6(value: string, spec: ServiceSpec): void {
   if (value === 'true' || value === 'proxy-protocol') return;
   const entries = entriesOf(value);
   const published = (spec.endpoint?.ports ?? []).filter(canBeRelayed).map(entryOf);
-  if (entries.length > 0 && entries.every((entry) => published.includes(entry))) return;
+  if (entries.length > 0 && new Set(entries).isSubsetOf(new Set(published))) return;
   const problem = "must be true, false, proxy-protocol, or a list of the service's published TCP and UDP ports";
   throw wrongLabel(IPV6_LABEL, value, problem, published.filter((entry) => !entry.startsWith('0/')).join() || 'true');
 }

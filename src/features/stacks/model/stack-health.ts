@@ -54,11 +54,12 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
   // A lost node is not the fault of a version that has run.
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
-  const waitingForLostNode = replicasWithoutNode(service, all, () => tx.find('node', by.all()))
-    .filter((replica) => tasks.some(isRunning) || hasRunBefore(service, replica, nowMs))
-    .flatMap(({ live }) => live);
-  if (tasks.some((task) => !isRunning(task) && !waitingForLostNode.includes(task))) return -1;
-  return tasks.filter(isRunning).reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
+  const running = tasks.filter(isRunning);
+  const waiting = [...replicasWithoutNode(service, all, () => tx.find('node', by.all())).values()];
+  const excused = waiting.filter((replica) => running.length > 0 || hasRunBefore(service, replica, nowMs));
+  const waitingForLostNode = new Set(excused.flatMap(({ live }) => live));
+  if (tasks.some((task) => !isRunning(task) && !waitingForLostNode.has(task))) return -1;
+  return running.reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
 }
 
 /**

@@ -85,7 +85,7 @@ function obstacleIn(
 function lacksOnlyNodes(service: Service, tasks: readonly Task[], waiter: Waiter, isStartEnough: boolean): boolean {
   const { tx, check } = waiter;
   const swarm = objectsIn(tx);
-  const waiting = replicasWithoutNode(service, tasks, swarm.nodes);
+  const waiting = [...replicasWithoutNode(service, tasks, swarm.nodes).values()];
   if (waiting.length === 0 || waitOf(service, tasks) !== undefined) return false;
   const hasRun = waiting.every((replica) => hasRunBefore(service, replica, updatedMs(waiter.service)));
   if (isJob(service)) return hasRun && tasks.filter(isLive).length === waiting.length;
