@@ -12,6 +12,7 @@ import { admitService } from './admission.js';
 import { written, type ServiceDraft, type WriteContext } from './deps.js';
 import { alreadyExists } from './errors.js';
 import { checkIngress, checkNetworks, checkPorts, checkReferences } from './service-references.js';
+import { checkTaskCapacity } from './task-capacity.js';
 
 /**
  * Maximum size of a service. It must fit into one transaction, and so must each of its tasks, with space left for
@@ -40,6 +41,7 @@ export function checkService(tx: ReadTransaction, context: WriteContext, draft: 
   if (before === undefined) checkName(tx, nameOf(after));
   admitService(tx, context, draft);
   checkSize(after);
+  checkTaskCapacity(tx, draft);
 }
 
 function checkSize(service: Service): void {
