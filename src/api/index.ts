@@ -53,7 +53,7 @@ export * from './spec/image-reference.js';
 export * from './spec/label-values.js';
 export * from './spec/mounts.js';
 export * from './spec/name-servers.js';
-export { taskReason } from './task-reason.js';
+export { hasTaskReason, taskReason } from './task-reason.js';
 export * from './task-transitions.js';
 export * from './task.js';
 export * from './time.js';

@@ -4,6 +4,7 @@ import {
   hasEnded,
   hasFailed,
   hasRolledItselfBack,
+  hasTaskReason,
   isComplete,
   isJob,
   isRunnable,
@@ -175,8 +176,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
   if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
   const tasks = latestFirst(idle.flatMap(tasksThatExplain));
-  const hasReason = (task: Task): boolean =>
-    (isRunnable(task) || hasCurrentSpec(task, facts)) && taskReason(task) !== '';
+  const hasReason = (task: Task): boolean => (isRunnable(task) || hasCurrentSpec(task, facts)) && hasTaskReason(task);
   const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
   const name = nameOf(service);
   const causeId = lostNodeCauseId(facts, idle);
@@ -200,7 +200,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
  */
 function tasksThatExplain(replica: Replica | undefined): readonly Task[] {
   const tasks = replica?.tasks ?? [];
-  const waiting = tasks.filter((task) => isLive(task) && taskReason(task) !== '');
+  const waiting = tasks.filter((task) => isLive(task) && hasTaskReason(task));
   return waiting.length > 0 ? waiting : tasks;
 }
 
