@@ -179,6 +179,10 @@ it('rolls a service back after an unchanged deployment, or names the revision th
   const action = { kind: 'rollback', service: stored('shop_web').id } as const;
   expect(await plan(action)).toMatchObject({ steps: expect.arrayContaining(['image: web:2 → web:1']), warnings: [] });
   await rewrite('shop_web');
+  expect(await plan(action)).toMatchObject({ steps: expect.arrayContaining(['image: web:2 → web:1']), warnings: [] });
+  // A stock leader replaces the previous spec at such a write.
+  const service = stored('shop_web');
+  await dialogue.world.store.update((tx) => tx.update('service', { ...service, previousSpec: service.spec }));
   expect((await plan(action)).warnings).toEqual([
     expect.stringMatching(/changed nothing.*: swarmctl stack rollback shop --to 1$/),
   ]);
@@ -186,8 +190,9 @@ it('rolls a service back after an unchanged deployment, or names the revision th
 
 it('warns before a service goes back to a version that has failed too', async () => {
   await deploy({});
-  await run('image crash2 ends=1s exit=4');
-  for (const web of ['crash', 'crash2']) await deploy({ web });
+  // The update to the first one completes before its task fails.
+  await run('image late ends=20s exit=3', 'image crash2 ends=1s exit=4');
+  for (const web of ['late', 'crash2']) await deploy({ web });
   expect((await plan({ kind: 'rollback', service: stored('shop_web').id })).warnings).toEqual([
     expect.stringMatching(/in no revision that has run.*--to 1$/),
   ]);

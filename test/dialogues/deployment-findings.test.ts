@@ -185,6 +185,10 @@ it('advises service rollback only while it leads to a version that ran', async (
   await run('service update shop_db --image crash', 'advance 1m');
   expect((await findings())[0]?.action).toContain('go back: swarmctl service rollback shop_db');
   await run('service update shop_db --image crash2', 'advance 1m');
+  expect((await findings())[0]?.action).toContain('go back: swarmctl service rollback shop_db');
+  // This update completes before its task fails.
+  await run('image late ends=20s exit=3', 'service update shop_db --image late', 'advance 1m');
+  await run('service update shop_db --image crash2', 'advance 1m');
   expect((await findings())[0]?.action).toContain(BACK);
 });
 

@@ -34,6 +34,7 @@ import {
 } from './deps.js';
 import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
+import { keepsPreviousSpec } from './rollback-target.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
 import { checkService, storeService } from './service-write.js';
@@ -130,7 +131,12 @@ export function draftService(
   const changed = rollback
     ? rolledBack(before, version, nowMs, (previous) => restored(tx, control, previous, before))
     : updated(before, spec, version, nowMs);
-  const safe = keepingRollbackTarget(before, changed, () => tx.find('task', by.service(serviceId)));
+  const tasksOf = () => tx.find('task', by.service(serviceId));
+  const { previousSpec, previousSpecVersion } = before;
+  const safe =
+    !rollback && keepsPreviousSpec(before, spec, tasksOf, nowMs)
+      ? { ...changed, previousSpec, previousSpecVersion }
+      : keepingRollbackTarget(before, changed, tasksOf);
   return { ...draft, after: withMemory(tx, control, safe) };
 }
 

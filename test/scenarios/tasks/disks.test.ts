@@ -52,9 +52,13 @@ it('removes what no spec or revision names, but not on hold or without a leader'
   await pull('mine', 'v1', 'v2', 'v3', 'v4');
   await service('create --name s_web --image v1 --label com.docker.stack.namespace=s,com.swarmkit.stack.revisions=5');
   await cluster.step(20_000);
-  for (const image of ['v2', 'v3', 'v4']) await service(`update s_web --image ${image}`);
+  for (const image of ['v2', 'v3']) await service(`update s_web --image ${image}`);
   await service('create --name other --image w1');
-  for (const image of ['w2', 'w3']) await service(`update other --image ${image}`);
+  await service('update other --image w2');
+  // Only a version whose update has completed becomes the previous one.
+  await cluster.step(7_000);
+  await service('update s_web --image v4');
+  await service('update other --image w3');
   await pull('w1', 'w2', 'w3');
   const all = await left(0);
   await run('cluster hold');

@@ -179,6 +179,8 @@ describe('a login with a password', () => {
 
 describe("a service's own login", () => {
   const OWN = 'a.org/shop/web:1';
+  /** Long enough for an update to complete. */
+  const MONITOR_MS = 10_000;
   const LOGINS = {
     'that names its registry': { username: 'ci', password: 'MARKER-1', serveraddress: 'https://A.org/v2/' },
     'that names no registry': { Username: 'ci', password: 'MARKER-1' },
@@ -213,6 +215,7 @@ describe("a service's own login", () => {
       const request = { serviceId, serviceVersion: meta?.version, spec: withImage(spec, image) };
       await cluster.wait(control.updateService(request, { signal: NEVER }));
       await runs(image);
+      await cluster.step(MONITOR_MS);
     }
     expect(containerOfSpec(stored().spec?.task)?.pullOptions).toBeUndefined();
     await service('rollback web');
@@ -225,7 +228,7 @@ describe("a service's own login", () => {
   });
 
   it.each(Object.entries(LOGINS))('%s is not sent with another image that is stored already', async (_, fields) => {
-    const { service, registry, runs, running, store, stored } = await withLogin(fields);
+    const { cluster, service, registry, runs, running, store, stored } = await withLogin(fields);
     await store(({ spec, specVersion, meta }) => ({
       spec: withImage(spec, 'b.org/web:2'),
       specVersion: meta?.version,
@@ -235,6 +238,7 @@ describe("a service's own login", () => {
     await runs('web:2');
     expect(registry.seen.get('b.org/web:2')).toBeUndefined();
 
+    await cluster.step(MONITOR_MS);
     const [first] = running('web:2');
     await service('update web --replicas 2');
     await runs('web:2', 2);
