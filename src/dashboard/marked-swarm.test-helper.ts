@@ -181,7 +181,7 @@ function markedContainer(age: 'old' | 'new'): MessageInitShape<typeof ContainerS
     healthcheck: { test: ['CMD-SHELL', `check --password=${mark}-check`] },
     pullOptions: { registryAuth: `${mark}-registry` },
     mounts: [
-      { type: Mount_Type.VOLUME, source: 'data', target: `/${age}`, volumeOptions },
+      { type: Mount_Type.VOLUME, source: 'data', target: '/data', volumeOptions },
       { type: Mount_Type.CLUSTER, source: 'group:fast', target: '/disk' },
     ],
     secrets: [{ secretId: age, secretName: age === 'old' ? 'db.v1' : 'db', target }],

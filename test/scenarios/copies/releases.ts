@@ -26,6 +26,7 @@ const QUIET_MS = 17_000;
 interface Version {
   readonly tag: number;
   readonly volume: string;
+  readonly target: string;
   readonly password: string;
 }
 
@@ -70,7 +71,7 @@ class Pipeline {
   ) {}
 
   async begin(): Promise<void> {
-    await this.#deploy({ tag: 1, volume: 'data', password: 'sesame' })(this.#ids);
+    await this.#deploy({ tag: 1, volume: 'data', target: TARGET, password: 'sesame' })(this.#ids);
     assert(await this.user.rest(), 'the first deployment does not run');
   }
 
@@ -98,6 +99,7 @@ class Pipeline {
         if (await this.#risky(`another volume by ${way}`, change({ volume })))
           await this.#risky(`a rollback by ${way}`, rollBack);
       },
+      () => this.#mistake(`a mistyped path by ${way}`, change({ target: TARGET.slice(0, -1) })),
       () => this.#risky(`no password by ${way}`, change({ password: '' })),
       () => this.#risky('an assignment', this.#swarmctl(`data assign ${PROJECT}_${now.volume} --node ${node}`)),
     ])();
@@ -106,6 +108,14 @@ class Pipeline {
   async #ordinary(what: string, attempt: Attempt): Promise<void> {
     const output = await attempt(this.#ids);
     if (printedIds(output) !== undefined) this.user.stage.judge.breaks('needless refusal', `${what}: ${output}`);
+    await this.#settle();
+  }
+
+  /** The user did not mean the change, and leaves it at the refusal. */
+  async #mistake(what: string, attempt: Attempt): Promise<void> {
+    const output = await attempt(this.#ids);
+    assert(printedIds(output) !== undefined, `${what} is not refused: ${output}`);
+    this.refusals[what] = (this.refusals[what] ?? 0) + 1;
     await this.#settle();
   }
 
@@ -141,8 +151,8 @@ class Pipeline {
     return async (ids) => (await this.user.run(`${line} --lose ${ids}`)).text;
   }
 
-  #deploy({ tag, volume, password }: Version): Attempt {
-    const volumes = [{ type: 'volume' as const, source: volume, target: TARGET }];
+  #deploy({ tag, volume, target, password }: Version): Attempt {
+    const volumes = [{ type: 'volume' as const, source: volume, target }];
     const app = { image: `app:${tag}`, restart: 'always', environment: { ADMIN_PASSWORD: password }, volumes };
     const file: ComposeFile = { services: { app }, volumes: { [volume]: {} } };
     const path = () => this.user.stage.swarm.checkOut({ file, tracked: [] }, LAPTOP_DIRECTORY);
@@ -175,14 +185,15 @@ function versionOf({ spec }: Service): Version {
   return {
     tag: Number(/:(\d+)/.exec(image)?.[1]),
     volume: mounts[0]?.source.slice(PROJECT.length + 1) ?? '',
+    target: mounts[0]?.target ?? '',
     password: env.find((one) => one.startsWith('ADMIN_PASSWORD='))?.split('=')[1] ?? '',
   };
 }
 
-function specWith({ spec }: Service, { tag, volume, password }: Version) {
+function specWith({ spec }: Service, { tag, volume, target, password }: Version) {
   const container = containerOfSpec(spec?.task);
   assert(spec?.task !== undefined && container !== undefined);
-  const mounts = container.mounts.map((mount) => ({ ...mount, source: `${PROJECT}_${volume}` }));
+  const mounts = container.mounts.map((mount) => ({ ...mount, source: `${PROJECT}_${volume}`, target }));
   const value = { ...container, image: `app:${tag}`, mounts, env: [`ADMIN_PASSWORD=${password}`] };
   return { ...spec, task: { ...spec.task, runtime: { case: 'container' as const, value } } };
 }

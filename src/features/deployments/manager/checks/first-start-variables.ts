@@ -1,19 +1,10 @@
-import {
-  nameOf,
-  stackOf,
-  TaskState,
-  taskState,
-  UpdateConfig_FailureAction,
-  type Service,
-  type ServiceSpec,
-  type Task,
-} from '../../../../api/index.js';
+import { nameOf, stackOf, UpdateConfig_FailureAction, type Service, type ServiceSpec } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
-import { by, type ReadTransaction } from '../../../../store/index.js';
 import { dataRecord, lastServer, servedFiles } from '../../../data/model/index.js';
 import { firstStartVariablesOf } from '../../../data/model/passwords.js';
-import { revisionsOf, servicesIn, stackSettings } from '../../../stacks/model/index.js';
+import { stackSettings } from '../../../stacks/model/index.js';
 import { isRollback, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
+import { hasNeverRun } from './never-ran.js';
 
 /**
  * Warns if a change sets variables such as `POSTGRES_PASSWORD` to values that an existing database may not have.
@@ -54,7 +45,8 @@ function warningsFor({ name, old, next }: WrittenService, change: Change): reado
   }
   const earlier = firstStartVariablesOf(server.spec);
   const changed = [...variables.keys()].filter((one) => earlier.get(one) !== variables.get(one));
-  if (changed.length === 0 || hasOnlyFailed(change.tx, server, files.source)) return [];
+  if (changed.length === 0 || (hasNeverRun(change.tx, server) && !dataRecord(change.tx, files.source)?.database))
+    return [];
   const rollback = `if this update fails, ${name} rolls back to the old ${listOf(changed)}, but its database does not`;
   return [warningOf(next.spec, changed), ...(rollsBackByItself(next, change) ? [rollback] : [])];
 }
@@ -63,19 +55,6 @@ function warningOf(spec: ServiceSpec | undefined, variables: readonly string[]):
   return (
     `${nameOf({ spec })} reads ${listOf(variables)} only at its first start, so its database may lock its clients out: ` +
     'unless the database has the deployed value already, set it there too, with its own client in swarmctl task exec'
-  );
-}
-
-/**
- * Whether a database server has never started successfully, for example because it had no password. It then has no
- * database yet, so its variables may still change. False for a service without tasks, which may well have a database.
- */
-function hasOnlyFailed(tx: ReadTransaction, server: Service, volume: string): boolean {
-  const tasks = tx.find('task', by.service(server.id));
-  const hasServed = (task: Task): boolean => [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
-  if (tasks.length === 0 || tasks.some(hasServed) || dataRecord(tx, volume)?.database) return false;
-  return !revisionsOf(tx, stackOf(server.spec) ?? '').some(
-    (revision) => revision.hasRun && servicesIn(revision).some((one) => nameOf(one) === nameOf(server)),
   );
 }
 

@@ -11,6 +11,7 @@ import { problemWith, writtenServices, type Change, type Problem } from './chang
 import { leftCopy } from './left-copy.js';
 import { leftDirectories } from './left-directories.js';
 import { leftVolumes, rollbackAdvice, unusedKeptVolumes } from './left-volumes.js';
+import { movedMounts } from './moved-mounts.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
 
@@ -21,10 +22,11 @@ export function changedVolumes(change: Change): readonly Problem[] {
   );
   const left = [...leftVolumes(change), ...leftDirectories(change)];
   const databases = abandonedDatabases(change).filter(({ volume }) => !left.some(({ loss }) => loss?.name === volume));
+  const named = [...databases.flatMap((record) => abandonment(change, record)), ...left];
   return [
     ...switches,
-    ...databases.flatMap((record) => abandonment(change, record)),
-    ...left,
+    ...named,
+    ...movedMounts(change).filter((moved) => !named.some(({ loss }) => loss?.name === moved.loss?.name)),
     ...unusedKeptVolumes(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
