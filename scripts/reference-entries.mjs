@@ -211,7 +211,7 @@ export const LABELS = {
   ],
   move: ['service', USER, '`start-first`, `stop-first` or `never`: overrides the update order when tasks are moved'],
   data: ['service', USER, '`stay`: all its tasks [share one copy of each local volume](volumes.md)'],
-  backup: ['volume', USER, 'in a Compose project: the schedule of its [backups](volume-backups.md), as for a cron job'],
+  backup: ['volume', USER, 'the schedule of its [backups](volume-backups.md), as for a cron job, or `off`'],
   'backup.test': [
     'volume',
     USER,

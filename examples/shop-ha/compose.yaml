@@ -37,6 +37,7 @@ x-etcd: &etcd
   deploy:
     labels: { com.swarmkit.member-of: etcd }
 
+# Once the swarm has a repository, it backs these up every night. The variable chooses another time, such as "0 3 * * *".
 x-backup: &backup
   labels: { com.swarmkit.backup: "${BACKUPS:-}" }
 

@@ -1,6 +1,6 @@
 # In this folder, on a manager:   sudo swarmctl stack deploy shop
 # Add an order and list all:      curl --data tea http://127.0.0.1:8080/
-# With nightly backups:           write restic.env as in docs/operate/volume-backups.md, and BACKUPS="0 3 * * *" into .env
+# With nightly backups:           give the swarm a repository, as in docs/operate/disaster-recovery.md
 x-app: &app
   build: app
   environment:
@@ -45,4 +45,5 @@ services:
 volumes:
   pg:
     labels:
+      # Another time for its backups, if the variable is set, as to "0 3 * * *".
       com.swarmkit.backup: ${BACKUPS:-}

@@ -75,9 +75,9 @@ requires({ ...MACHINES, newestClients: true, redis: true, restic: true })('a dat
     expect((await writeFrom(2_000)).redis?.filter((row) => row < 2_000)).toEqual(backedUp.redis);
   });
 
-  step('loses its job by an empty label, without a restart', async () => {
+  step('loses its job by the label off, without a restart', async () => {
     const before = await container();
-    await deployWith({ 'com.swarmkit.backup': '' });
+    await deployWith({ 'com.swarmkit.backup': 'off' });
     await expect.poll(services, POLLING).toBe('shop_redis');
     expect(await container()).toBe(before);
   });

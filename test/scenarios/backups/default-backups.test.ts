@@ -127,9 +127,9 @@ describe('with a repository', () => {
     expect(schedules()).toEqual({ shop_state: '0 1 * * *', shop_uploads: '0 1 * * *', shop_db: '37 1 * * *' });
   });
 
-  it('caches and volumes with an empty label get no job, and no note without a repository', async () => {
+  it('caches and volumes with the label off get no job, and no note without a repository', async () => {
     const { deploy, succeed, schedules, codes } = await shop();
-    await deploy('empty', { volumeLabels: { 'com.swarmkit.backup': '' } });
+    await deploy('off', { volumeLabels: { 'com.swarmkit.backup': 'off' } });
     await deploy('listed', { labels: { 'com.swarmkit.backup.off': 'other, shop_listed' } });
     await deploy('declared', { labels: { 'com.swarmkit.data.keep': 'false' } });
     await deploy('unsaved', { ...REDIS, args: ['--save', ''] });
@@ -138,10 +138,11 @@ describe('with a repository', () => {
     expect(codes()).not.toContain('database-without-backup');
     await succeed(SET);
     await deploy('queue', REDIS);
+    await deploy('unset', { volumeLabels: { 'com.swarmkit.backup': '' } });
     await deploy('logged', { ...REDIS, args: ['--save', '', '--appendonly', 'yes'] });
-    expect(Object.keys(schedules()).sort()).toEqual(['shop_logged', 'shop_queue']);
+    expect(Object.keys(schedules()).sort()).toEqual(['shop_logged', 'shop_queue', 'shop_unset']);
     await succeed('service update shop_queue --label-add com.swarmkit.data.keep=false');
-    expect(Object.keys(schedules())).toEqual(['shop_logged']);
+    expect(Object.keys(schedules())).toEqual(['shop_logged', 'shop_unset']);
   });
 
   it("the labels that docker passes on count, but not another stack's, and a mistyped one is refused", async () => {
@@ -155,7 +156,7 @@ describe('with a repository', () => {
     };
     await deploy('files', { image: 'web', target: '/files', volumeLabels });
     const guest = { stack: 'blog', image: 'reader', target: '/theirs', volumes: ['shop_files'] };
-    await deploy('reader', { ...guest, volumeLabels: { 'com.swarmkit.backup': '' } });
+    await deploy('reader', { ...guest, volumeLabels: { 'com.swarmkit.backup': 'off' } });
     expect(schedules()).toEqual({ shop_files: '@hourly' });
     expect(jobs().map(settingsOf)).toMatchObject([{ keep: '--keep-last=3', dump: undefined }]);
     expect(codes()).not.toContain('backup-missing');

@@ -29,6 +29,7 @@ import {
   backupFailureOf,
   backupsBy,
   uncoveredReplicas,
+  scheduleIn,
   volumeMountsOf,
   type EndedBackup,
   type UncoveredReplica,
@@ -180,8 +181,8 @@ function obstacle(tx: ReadTransaction, job: Job, run: CronRun | undefined): Pick
  */
 function requestsOf({ id, spec }: Service): readonly { readonly volume: string; readonly schedule: string }[] {
   return volumeMountsOf(spec?.task).flatMap(({ source, volumeOptions }) => {
-    const schedule = volumeOptions?.labels[BACKUP_LABEL];
-    if (!schedule) return [];
+    const schedule = scheduleIn(volumeOptions?.labels);
+    if (schedule === undefined) return [];
     const pattern = volumePattern(source, id, spec?.annotations) ?? source;
     const replicas = isPerSlot(pattern) && spec?.mode.case === 'replicated' ? spec.mode.value.replicas : 1n;
     const length = Number(replicas < SLOTS_MAX ? replicas : SLOTS_MAX);

@@ -24,6 +24,7 @@ import {
   backedUpBy,
   BACKUP_LABEL,
   BACKUP_OFF_LABEL,
+  BACKUPS_OFF,
   isGuestJob,
   uncoveredReplicas,
   volumeMountsOf,
@@ -100,7 +101,7 @@ function standsFor(source: string, { id, spec }: Service, volume: string): boole
 function optsOut({ service: { spec }, mount }: Use): boolean {
   const listed = spec?.annotations?.labels[BACKUP_OFF_LABEL]?.split(',').map((name) => name.trim()) ?? [];
   const isOff = ({ source, volumeOptions }: Mount): boolean =>
-    listed.includes(source) || volumeOptions?.labels[BACKUP_LABEL] === '';
+    listed.includes(source) || volumeOptions?.labels[BACKUP_LABEL] === BACKUPS_OFF;
   const around = isImageMount(mount)
     ? volumeMountsOf(spec?.task).filter(({ target }) => isWithin(mount.target, target))
     : [];

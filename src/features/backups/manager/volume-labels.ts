@@ -10,11 +10,13 @@ import {
   BACKUP_LOAD_LABEL,
   BACKUP_PAUSE_LABEL,
   BACKUP_TEST_LABEL,
+  BACKUPS_OFF,
   KEEP_DEFAULT,
   KEEP_RULE,
   keepFlags,
   PAUSE_RULE,
   pauseMsIn,
+  scheduleIn,
   TESTS_OFF,
   VOLUME_LABELS,
   volumeMountsOf,
@@ -43,11 +45,11 @@ export function labelSettings(labels: Labels): LabelSettings {
 
 /** Each label that is mistyped or has a wrong value, with what to write instead. */
 export function labelProblems(labels: Labels): readonly (readonly [label: string, problem: string])[] {
-  const isOff = labels[BACKUP_LABEL] === '';
+  const isUnscheduled = BACKUP_LABEL in labels && scheduleIn(labels) === undefined;
   return Object.entries(labels).flatMap(([label, value]) => {
     if (!LIKE_BACKUP_LABEL.test(label)) return [];
     if (!VOLUME_LABELS.includes(label)) return [[label, `no such label: a volume takes ${VOLUME_LABELS.join(', ')}`]];
-    const problem = isOff ? undefined : valueProblem(label, value);
+    const problem = isUnscheduled ? undefined : valueProblem(label, value);
     return problem === undefined ? [] : [[label, problem]];
   });
 }
@@ -70,7 +72,7 @@ function valueProblem(label: string, value: string): string | undefined {
   switch (label) {
     case BACKUP_LABEL: {
       const problem = scheduleProblem(value);
-      return problem && `${problem}: write a schedule such as "0 3 * * *", or "" for no backups`;
+      return problem && `${problem}: write a schedule such as "0 3 * * *", or "${BACKUPS_OFF}" for no backups`;
     }
     case BACKUP_KEEP_LABEL:
       return keepFlags(value) === undefined ? KEEP_RULE : undefined;

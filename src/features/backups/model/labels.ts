@@ -1,5 +1,7 @@
-/** On a volume: the schedule of its backups. */
+/** On a volume: the schedule of its backups, or `off`. */
 export const BACKUP_LABEL = 'com.swarmkit.backup';
+/** Only this value switches backups off. An empty one counts as no label, because an unset variable leaves it so. */
+export const BACKUPS_OFF = 'off';
 /** On a volume: `allow` accepts a snapshot although files have changed while restic read them. */
 export const BACKUP_CHANGING_LABEL = 'com.swarmkit.backup.changing';
 /** On a volume: the retention policy, such as `daily=7,weekly=4`. */
@@ -17,8 +19,8 @@ export const BACKUP_LOAD_LABEL = 'com.swarmkit.backup.load';
 /** On a container with restic: its node must serve its pipe (see pipe.ts). Only the leader and admins may set it. */
 export const BACKUP_PIPE_LABEL = 'com.swarmkit.backup.pipe';
 /**
- * On a service: the volumes that get no default backup, separated by commas. A deployment writes it for a volume with an
- * empty schedule, because a label on the mount would replace the service's tasks.
+ * On a service: the volumes that get no default backup, separated by commas. A deployment writes it for a volume whose
+ * schedule is `off`, because a label on the mount would replace the service's tasks.
  */
 export const BACKUP_OFF_LABEL = 'com.swarmkit.backup.off';
 
@@ -32,3 +34,9 @@ export const VOLUME_LABELS: readonly string[] = [
   BACKUP_LOAD_LABEL,
   BACKUP_TEST_LABEL,
 ];
+
+/** The schedule that a volume's labels ask for. Undefined if they leave it to the default, or want no backups. */
+export function scheduleIn(labels: Readonly<Record<string, string>> | undefined): string | undefined {
+  const schedule = labels?.[BACKUP_LABEL];
+  return schedule === '' || schedule === BACKUPS_OFF ? undefined : schedule;
+}

@@ -99,10 +99,18 @@ it.each<[Given, string]>([
   expect(translated(given).obstacles).toEqual([expect.stringContaining(words)]);
 });
 
-it('passes an empty schedule on as a label of the service, and leaves the mount as it was', () => {
-  const { services, volumes, obstacles } = translated({ labels: { 'com.swarmkit.backup': '' }, hasSecret: false });
+it('passes "off" on as a label of the service, and leaves the mount as it was', () => {
+  const { services, volumes, obstacles } = translated({ labels: { 'com.swarmkit.backup': 'off' }, hasSecret: false });
   expect([obstacles, volumes?.['files']?.labels]).toEqual([[], {}]);
   expect(services).toEqual({ web: { ...WEB, deploy: { labels: { 'com.swarmkit.backup.off': 'shop_files' } } } });
+});
+
+it('takes an empty schedule, as from a variable that is not set, for none', () => {
+  const empty = { 'com.swarmkit.backup': '' };
+  const { services, volumes, obstacles } = translated({ labels: empty, hasSecret: false });
+  expect([obstacles, volumes?.['files']?.labels, services]).toEqual([[], {}, { web: WEB }]);
+  const labels = { ...empty, 'com.swarmkit.backup.pause': 'off' };
+  expect(translated({ labels })).toMatchObject({ obstacles: [], volumes: { files: { labels } } });
 });
 
 it('leaves a setting without a schedule on the volume, for its default job', () => {

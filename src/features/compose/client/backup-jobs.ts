@@ -9,10 +9,12 @@ import {
   BACKUP_LABEL,
   BACKUP_LOAD_LABEL,
   BACKUP_OFF_LABEL,
+  BACKUPS_OFF,
   jobEnvironment,
   jobLabels,
   RESTIC_IMAGE,
   RETRY,
+  scheduleIn,
   SECRET_FILE,
   seriesOf,
   serviceNameFor,
@@ -53,7 +55,7 @@ export async function withBackups(
   remarks: Remarks,
 ): Promise<Project> {
   const file = join(compose.invocation.directory, SECRET_FILE);
-  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => labels?.[BACKUP_LABEL]);
+  const isWanted = Object.values(project.volumes ?? {}).some(({ labels }) => scheduleIn(labels) !== undefined);
   if (docker.exists(file) && !docker.exists(`${file}/.`)) {
     // Errors are ignored here. If restic.env cannot be read or is too large, that is reported later, when the files of
     // all secrets are read.
@@ -170,7 +172,7 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
   const { key, volume } = candidate;
   const { name, labels = {} } = volume;
   const labelKey = (label: string): string => `volumes.${key}.labels.${label}`;
-  const schedule = labels[BACKUP_LABEL];
+  const schedule = scheduleIn(labels);
   const problems = new Map(labelProblems(labels));
   const users = usersOf(candidate);
   if (users.length === 0) return undefined;
@@ -178,10 +180,10 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
   for (const label of Object.keys(labels).filter((one) => one.startsWith(LABEL_PREFIX) && !problems.has(one))) {
     if (label !== COPY_LABEL && !VOLUME_LABELS.includes(label))
       remarks.note('backup-label', labelKey(label), `it has no effect: a volume takes ${VOLUME_LABELS.join(', ')}`);
-    if (schedule === undefined && [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].includes(label))
+    if (!labels[BACKUP_LABEL] && [BACKUP_DUMP_LABEL, BACKUP_LOAD_LABEL].includes(label))
       remarks.note('backup-label', labelKey(label), `it has no effect without ${BACKUP_LABEL}`);
   }
-  if (!schedule) return undefined;
+  if (schedule === undefined) return undefined;
   const spread = users.find((user) => localVolumesOf(user).some((own) => own.key === key) && isSpread(user));
   const isForEachSlot = slotVolumesOf(candidate, () => []) !== undefined;
   if (!isVolumeName(name) && !isForEachSlot) {
@@ -204,11 +206,11 @@ function settingsOf(candidate: Candidate, remarks: Remarks): SharedSettings | un
   return { ...settings, schedule };
 }
 
-/** Tells the leader which of the service's volumes have an empty schedule, and so get no default backup. */
+/** Tells the leader which of the service's volumes have the schedule `off`, and so get no default backup. */
 function withOptOuts(service: ProjectService, { volumes }: Project): ProjectService {
   const names = (service.volumes ?? []).flatMap(({ type, source = '' }) => {
     const volume = type === 'volume' ? volumes?.[source] : undefined;
-    return volume?.labels?.[BACKUP_LABEL] === '' ? volume.name : [];
+    return volume?.labels?.[BACKUP_LABEL] === BACKUPS_OFF ? volume.name : [];
   });
   if (names.length === 0) return service;
   const { deploy } = service;
@@ -254,10 +256,11 @@ function hasSecret(service: ProjectService | undefined): boolean {
   return service?.secrets?.some(({ source, target = source }) => paths.includes(target)) === true;
 }
 
+/** Beside an empty schedule, further labels stay on the mount, because the default job follows them. */
 function withoutOurLabels(volume: Declared): Declared {
-  if (volume.labels?.[BACKUP_LABEL] === undefined) return volume;
-  return {
-    ...volume,
-    labels: Object.fromEntries(Object.entries(volume.labels).filter(([key]) => !VOLUME_LABELS.includes(key))),
-  };
+  const labels = Object.entries(volume.labels ?? {});
+  const others = labels.filter(([key]) => !VOLUME_LABELS.includes(key));
+  const schedule = volume.labels?.[BACKUP_LABEL];
+  if (schedule === undefined || (schedule === '' && labels.length > others.length + 1)) return volume;
+  return { ...volume, labels: Object.fromEntries(others) };
 }
