@@ -14,6 +14,7 @@ import {
   type ServiceSpec,
   type StackItem,
   type StackPlan,
+  type StackVariable,
 } from '../../../api/index.js';
 import { listOf, refusal } from '../../../base/index.js';
 import { lossIds, withLossId } from '../../../specs/losses.js';
@@ -48,6 +49,7 @@ import { swarmName } from '../model/swarm-names.js';
 import { readBuildFile } from './build-inputs.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
+import { editedVariableLosses, rememberSeen } from './edited-variables.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
 import {
@@ -102,6 +104,8 @@ interface ProjectPlan {
   readonly messages: readonly Notice[];
   /** The ids of the leader's losses that the client knows to be none. */
   readonly disproved: readonly string[];
+  /** The values of env files that the swarm has not seen yet, although it stores their variables. */
+  readonly unseen: readonly StackVariable[];
 }
 
 /**
@@ -234,6 +238,7 @@ async function agreeOn(
     viewOf(translated),
     isFirst,
   );
+  await rememberSeen(deps, reviewed.unseen);
   await deliverImages(deps, { stack: project.name, images, steps: reviewed.planned.plan.steps, deployTarget }, finder);
   const { planned, items, messages, disproved } = isPushed ? await plan(deps, translated, finder) : reviewed;
   if (isPushed && (await reviewed.planned.isOutdated())) throw new PlanOutdated(project.name);
@@ -322,6 +327,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const { declared, notes } = declare(items, translated, flags.prune === true ? translated.spared : undefined);
   const variables = await variableUses(deps, translated);
   const unset = await unsetVariableLosses(deps, variables.uses, deployTarget);
+  const edited = await editedVariableLosses(deps, translated.opened.overridden, variables.uses);
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -348,11 +354,13 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const left = [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)];
   const identified = (loss: DataLoss): DataLoss => withLossId(loss, planned.plan.basis);
   // A preview is made to be thrown away.
-  steps = withLosses(steps, [...(deps.isPreview ? left : left.map(identified)), ...unset.losses.map(identified)]);
+  steps = withLosses(steps, deps.isPreview ? left : left.map(identified));
+  steps = withLosses(steps, [...unset.losses, ...edited.losses].map(identified));
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
     disproved,
+    unseen: edited.unseen,
     messages: [
       ...messages,
       ...variables.notes,

@@ -7,7 +7,14 @@ import type { FoundProject } from '../model/found-projects.js';
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { misreadingOf } from './env-files.js';
-import { distinctFiles, FILE_BYTES_MAX, parseEnvFiles, untrackedFiles, type EnvFile } from './project-variables.js';
+import {
+  distinctFiles,
+  FILE_BYTES_MAX,
+  fileName,
+  parseEnvFiles,
+  untrackedFiles,
+  type EnvFile,
+} from './project-variables.js';
 
 /** What `swarmctl stack env import` reads, and under which file name it stores the variables. */
 export interface Source {
@@ -50,7 +57,10 @@ export async function localVariables(
     );
     const file = target ?? named?.file ?? DOT_ENV;
     const known = file === DOT_ENV ? [] : merged(await parse(DOT_ENV, envFiles), stored);
-    return parse(file, [{ ...named, file: source, bytes }], known);
+    const variables = await parse(file, [{ ...named, file: source, bytes }], known);
+    // Another file in its place says nothing about what the project's own file has.
+    const isOwn = fileName(directory, machine.files.absolute(path)) === file;
+    return isOwn ? variables : variables.map((one) => ({ ...one, fileDigests: [] }));
   }
   for (const { file, bytes } of envFiles) checkFileSize(file, bytes);
   const files = untrackedFiles(deps, await compose.serviceFiles()).filter(({ bytes }) => bytes !== undefined);

@@ -56,6 +56,8 @@ export interface OpenedProject {
   readonly absentFiles?: readonly string[];
   /** The variables from the node's env files, which a takeover stores in the swarm. */
   readonly variables: StackVariable[];
+  /** The variables of this machine's env files that give way to stored ones. */
+  readonly overridden: readonly StackVariable[];
   /** The env files to record in the swarm, so that the next deployment notices if it lacks one. */
   readonly envFiles: UsedEnvFile[];
   /** The absolute paths of the env files that a preview must not get. */
@@ -86,7 +88,7 @@ export async function openProject(
   const { chosen, candidates = [] } =
     inventory === undefined ? {} : await chooseTakeover(deps, firstReading?.project, inventory);
   const variables = chosen === undefined ? [] : await adoptVariables(deps, chosen, remarks);
-  const { project, readRemarks } = await (variables.length === 0 ? reading : read(deps));
+  const { project, readRemarks, overridden } = await (variables.length === 0 ? reading : read(deps));
   remarks.add(readRemarks);
   const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
   const opened =
@@ -95,7 +97,7 @@ export async function openProject(
       : await openForTakeover(deps, project, chosen, deployTarget, remarks);
   const targetFacts = { ...opened.targetFacts, inventory };
   checkExternalBridges(project, { ...deployTarget, ...targetFacts }, remarks);
-  return { ...opened, targetFacts, variables, envFiles };
+  return { ...opened, targetFacts, variables, overridden, envFiles };
 }
 
 /**
@@ -109,20 +111,26 @@ async function openPreview(
   remarks: Remarks,
 ): Promise<OpenedProject> {
   if (!managersRunSwarmd(deployTarget)) throw refusal('--preview: a manager runs stock Docker: upgrade or demote it');
-  const { project, readRemarks } = await read(deps);
+  const { project, readRemarks, overridden } = await read(deps);
   remarks.add(readRemarks);
   const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
   const withheldFiles = await checkPreviewEnvFiles(deps, project, remarks);
   const targetFacts = { isPreview: true, isRemote: true, adopted: undefined };
-  return { project: asPreview(project, remarks), targetFacts, candidates: [], variables: [], envFiles, withheldFiles };
+  const ofVariables = { variables: [], overridden, envFiles, withheldFiles };
+  return { project: asPreview(project, remarks), targetFacts, candidates: [], ...ofVariables };
 }
 
-async function read(deps: ProjectDeps): Promise<{ readonly project: Project; readonly readRemarks: Remarks }> {
+async function read(
+  deps: ProjectDeps,
+): Promise<Pick<OpenedProject, 'project' | 'overridden'> & { readonly readRemarks: Remarks }> {
   const readRemarks = new Remarks();
   const overrides = new Remarks();
-  const [project] = await Promise.all([deps.compose.read(readRemarks, deps.only), noteOverrides(deps, overrides)]);
+  const [project, overridden] = await Promise.all([
+    deps.compose.read(readRemarks, deps.only),
+    noteOverrides(deps, overrides),
+  ]);
   readRemarks.add(overrides);
-  return { project, readRemarks };
+  return { project, readRemarks, overridden };
 }
 
 /**
@@ -174,7 +182,7 @@ async function openForTakeover(
   found: FoundProject,
   deployTarget: DeployTarget,
   remarks: Remarks,
-): Promise<Omit<OpenedProject, 'variables' | 'envFiles'>> {
+): Promise<Omit<OpenedProject, 'variables' | 'overridden' | 'envFiles'>> {
   const { connection, compose } = deps;
   const request = { nodeId: found.node.nodeId, project: found.name };
   const { containers } = await connection.adoptions.inspectProject(request, longCall(connection));

@@ -4,7 +4,7 @@ import { decodeText, encodingOf, invalid, isWithin, looseText } from '../../../b
 import { emptyStack, planDeployment } from '../../deployments/client/index.js';
 import { readDeployments } from '../../deployments/client/records.js';
 import { askForVariables, type KnownVariables } from '../../variables/client/stored-variables.js';
-import { namesIn } from '../../variables/model/env-file.js';
+import { digestsIn, namesIn } from '../../variables/model/env-file.js';
 import { VARIABLES_KIND, variableSources } from '../../variables/model/records.js';
 import { DOT_ENV, envFileText, variableOf } from '../../variables/model/variables.js';
 import { parseProject, type Named } from '../model/project.js';
@@ -192,9 +192,10 @@ export async function parseEnvFiles(
     );
   }
   const { environment = {} } = parseProject(out).services['s'] ?? {};
+  const digests = new Map(files.flatMap(({ bytes }) => [...digestsIn(looseText(bytes))]));
   return {
     variables: Object.entries(environment).flatMap(([name, value]) =>
-      value === null ? [] : variableOf(file, name, value),
+      value === null ? [] : { ...variableOf(file, name, value), fileDigests: [digests.get(name) ?? []].flat() },
     ),
     hasUnsetReference: err.includes('variable is not set'),
   };

@@ -2,36 +2,35 @@ import { DataLoss_Kind, stackOf, type DataLoss, type VariableUses } from '../../
 import { argv, commandLine } from '../../../base/index.js';
 import { lossOfKind } from '../../../specs/losses.js';
 import { swarmctlFor } from '../../manager-address.js';
-import { WHOLE_PROJECT } from '../../variables/model/uses.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { namesOfFile } from './project-variables.js';
+import { isReadByDeployment } from './variable-uses.js';
 
 /**
  * Finds the variables that had a value from the shell in the last deployment, and have none now. An empty value counts as
  * none, because that is what a pipeline makes of a missing secret. `shellNames` is the list for the next deployment.
  */
 export async function unsetVariableLosses(
-  { compose, machine, manager, services: named }: Pick<ProjectDeps, 'compose' | 'machine' | 'manager' | 'services'>,
+  deps: Pick<ProjectDeps, 'compose' | 'machine' | 'manager' | 'services'>,
   uses: VariableUses | undefined,
   { services }: Pick<DeployTarget, 'services'>,
 ): Promise<{ readonly losses: readonly DataLoss[]; readonly shellNames: string[] }> {
+  const { compose, machine, manager } = deps;
   const { stack, envFiles } = compose.invocation;
   const known = await compose.known();
   const earlier = services.some(({ spec }) => stackOf(spec) === stack) ? known.shellNames : [];
   if (uses === undefined) return { losses: [], shellNames: [...earlier] };
   const stored = known.variables.filter(({ file }) => file === DOT_ENV).map(({ name }) => name);
   const elsewhere = new Set([...stored, ...envFiles.flatMap(namesOfFile)]);
-  const isDeployed = (service: string): boolean =>
-    named === undefined || service === WHOLE_PROJECT || named.some((key) => service === `${stack}_${key}`);
   const read = uses.uses.filter((use) => use.file === DOT_ENV && use.services.length > 0);
   // An empty value in the shell overrides the others.
   const isUnset = (name: string): boolean =>
     name in machine.environment ? !machine.environment[name] : !elsewhere.has(name);
   const unset = read.filter(({ name }) => earlier.includes(name) && isUnset(name));
   const losses = unset
-    .filter((use) => use.services.some(isDeployed))
+    .filter((use) => isReadByDeployment(deps, use))
     .map(({ name }) => {
       const text = `${name} had a value in the last deployment, and has none now`;
       const store = commandLine(argv`swarmctl stack env set ${stack} ${name}`, swarmctlFor(manager));
@@ -42,7 +41,7 @@ export async function unsetVariableLosses(
         `to keep it, set it in your shell, or store it with ${store}`,
       );
     });
-  const untouched = unset.filter((use) => !use.services.some(isDeployed));
+  const untouched = unset.filter((use) => !isReadByDeployment(deps, use));
   const inShell = read.filter(({ name }) => machine.environment[name]);
   return { losses, shellNames: [...inShell, ...untouched].map(({ name }) => name).sort() };
 }

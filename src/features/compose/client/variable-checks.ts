@@ -11,12 +11,13 @@ import { distinctFiles, namesOfFile, parseEnvFiles, type EnvFile } from './proje
 
 /**
  * Notes the stored variables that have another value in this machine's shell or env files, and says which value wins.
+ * Returns the variables of the files that give way to stored ones.
  */
-export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promise<void> {
+export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promise<readonly StackVariable[]> {
   const { compose, machine, manager } = deps;
   const { stack, envFiles, areEnvFilesGiven } = compose.invocation;
   const { variables: stored } = await compose.known();
-  if (stored.length === 0) return;
+  if (stored.length === 0) return [];
   const read = async (file: string, files: readonly EnvFile[], known: readonly StackVariable[] = []) =>
     stored.some((one) => one.file === file) ? (await parseEnvFiles(deps, files, { stack, file, known })).variables : [];
   const note = (key: string, given: readonly StackVariable[], wins: boolean): void => {
@@ -37,6 +38,7 @@ export async function noteOverrides(deps: ProjectDeps, remarks: Remarks): Promis
   const others = distinctFiles(await compose.serviceFiles()).filter(({ file }) => file !== DOT_ENV);
   const contents = await Promise.all(others.map((one) => read(one.file, [one], merged(local, stored))));
   for (const [at, { file }] of others.entries()) note(file, contents[at] ?? [], false);
+  return [...(areEnvFilesGiven ? [] : local), ...contents.flat()];
 }
 
 /**

@@ -64,6 +64,18 @@ export async function variableUses(
   };
 }
 
+/** Whether the project itself reads the variable, or one of the services that this deployment changes. */
+export function isReadByDeployment(
+  { compose, services: named }: Pick<ProjectDeps, 'compose' | 'services'>,
+  use: VariableUse | undefined,
+): boolean {
+  const isDeployed = (service: string): boolean =>
+    named === undefined ||
+    service === WHOLE_PROJECT ||
+    named.some((key) => service === `${compose.invocation.stack}_${key}`);
+  return use?.services.some(isDeployed) === true;
+}
+
 /**
  * Makes the record's entry for one variable. The entry of a stored variable has a fingerprint of the deployed value, by
  * which a later change of the stored value is detected.

@@ -1,5 +1,6 @@
 // The env files of Compose: .env, and those under `env_file`. The values that tasks get are read by Compose itself.
 // This reader is for questions about a file where Compose is not at hand, or cannot tell.
+import { hash } from 'node:crypto';
 
 /** Matches one entry with all lines of a quoted value, so that none of those is mistaken for a name. */
 const ENTRY =
@@ -23,6 +24,14 @@ interface Entry {
 /** The names to which an env file gives a value that is not empty. */
 export function namesIn(text: string): string[] {
   return [...new Set(entriesIn(text).flatMap(({ name, value }) => (value ? name : [])))].sort();
+}
+
+/**
+ * A digest of each value as it is written, so that it changes with an edit, and not with a variable that it refers to.
+ * It only has to tell a few values apart.
+ */
+export function digestsIn(text: string): ReadonlyMap<string, number> {
+  return new Map(entriesIn(text).map(({ name, value = '' }) => [name, hash('sha256', value, 'buffer').readUInt32BE()]));
 }
 
 /** The names that stand alone on a line, and so take their values from the shell or from .env. */

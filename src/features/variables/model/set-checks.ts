@@ -76,6 +76,10 @@ function outdatedCopies(variable: StackVariable, given: readonly StackVariable[]
 }
 
 function setCommand(stack: string, file: string, name: string): string {
-  const fileFlag = file === DOT_ENV ? [] : ['--for', file];
-  return commandLine([...argv`swarmctl stack env set ${stack}`, ...fileFlag, `${name}=VALUE`]);
+  return commandLine([...setWords(stack, file), `${name}=VALUE`]);
+}
+
+/** The command that stores variables for this file, up to their names. */
+export function setWords(stack: string, file: string): readonly string[] {
+  return [...argv`swarmctl stack env set ${stack}`, ...(file === DOT_ENV ? [] : ['--for', file])];
 }

@@ -7,6 +7,9 @@ export const DOT_ENV = '.env';
 /** The size limit for all variables of a stack. A takeover writes them in one transaction with its own record. */
 export const VARIABLES_BYTES_MAX = 256 * 1024;
 
+/** How many values of env files a variable remembers. That is enough for the checkouts of a team. */
+const FILE_DIGESTS_MAX = 8;
+
 const TOO_LARGE = `the variables of a stack may have ${VARIABLES_BYTES_MAX / 1024} KiB: put large values into secrets`;
 
 /** The names that Compose takes in an env file. */
@@ -28,6 +31,18 @@ export function keyOf({ file, name }: Key): string {
 export function merged(...lists: readonly (readonly StackVariable[])[]): StackVariable[] {
   const byKey = new Map(lists.flat().map((one) => [keyOf(one), one]));
   return [...byKey.values()].sort((a, b) => compareTexts(keyOf(a), keyOf(b)));
+}
+
+/** Gives each variable the digests that any of these lists has for it. */
+export function withFileDigests(
+  variables: readonly StackVariable[],
+  ...lists: readonly (readonly StackVariable[])[]
+): StackVariable[] {
+  const byKey = Map.groupBy(lists.flat(), keyOf);
+  return variables.map((one) => {
+    const digests = new Set(byKey.get(keyOf(one))?.flatMap(({ fileDigests }) => fileDigests));
+    return { ...one, fileDigests: [...digests].slice(-FILE_DIGESTS_MAX) };
+  });
 }
 
 /** Those of `given` that have another value in `stored`. */
