@@ -1,9 +1,9 @@
 import { containerOfSpec, nodeName, stackOf } from '../api/index.js';
 import { argv, commandLine } from '../base/index.js';
 import type { DataServer } from '../features/data/manager/index.js';
-import { checkServiceLosses } from '../features/deployments/manager/index.js';
+import { checkServiceLosses, lossesOfSecret } from '../features/deployments/manager/index.js';
 import type { ExplainServer } from '../features/explain/manager/index.js';
-import { checkLossesNamed, lossIdsInLabel } from '../specs/losses.js';
+import { checkLossesNamed, LOSE_LABEL, lossIdsInLabel } from '../specs/losses.js';
 import type { LossGate } from './control-api/index.js';
 
 /** Connects the Control service with the features that know what a request would lose. */
@@ -20,6 +20,12 @@ export function createLossGate(
       return (tx, { before, after }) =>
         checkServiceLosses(tx, { before, after, requested: spec, rollback: change.rollback, slots }, named);
     },
+    checkSecretData: (tx, old, data, named) =>
+      checkLossesNamed(
+        lossesOfSecret(tx, old, data),
+        named,
+        (ids) => `give the secret the label ${LOSE_LABEL}=${ids} in this change`,
+      ),
     checkNodeRemoval: async (node, named, signal) => {
       const losses = await data.lossesWithNode(node.id, signal);
       const remove = commandLine(argv`swarmctl node rm ${nodeName(node)} --force`);

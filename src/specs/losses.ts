@@ -1,7 +1,14 @@
 // The one rule about losses: a change that has one is refused, unless its request has the id of that loss.
 import { hash } from 'node:crypto';
 
-import { create, DataLossSchema, type Annotations, type DataLoss, type DataLoss_Kind } from '../api/index.js';
+import {
+  create,
+  DataLossSchema,
+  withLabels,
+  type Annotations,
+  type DataLoss,
+  type DataLoss_Kind,
+} from '../api/index.js';
 import { refusal } from '../base/index.js';
 import { LOSE_LABEL } from './labels.js';
 
@@ -41,6 +48,11 @@ export function parseLossIds(text = ''): string[] {
 
 export function lossIdsInLabel(annotations: Annotations | undefined): string[] {
   return parseLossIds(annotations?.labels[LOSE_LABEL]);
+}
+
+/** The label belongs to one request, and is never stored. */
+export function withoutLoseLabel<T extends { readonly annotations?: Annotations | undefined }>(spec: T): T {
+  return spec.annotations?.labels[LOSE_LABEL] === undefined ? spec : withLabels(spec, { [LOSE_LABEL]: undefined });
 }
 
 /**

@@ -1,12 +1,5 @@
 // Extension point: features complete and check objects in the transaction of a request, so any error refuses it.
-import {
-  withLabels,
-  withOwnLogin,
-  type NetworkSpec,
-  type Node,
-  type Service,
-  type ServiceSpec,
-} from '../../api/index.js';
+import { withOwnLogin, type NetworkSpec, type Node, type Service, type ServiceSpec } from '../../api/index.js';
 import { checkTakeovers } from '../../features/adoption/model/admission.js';
 import { asByPerson } from '../../features/automation/model/index.js';
 import { checkVolumeOwners, withEarlierImage, withKeptVolumes } from '../../features/data/model/index.js';
@@ -19,16 +12,14 @@ import { checkHosts } from '../../features/proxy/model/checks.js';
 import { withProxyNetwork } from '../../features/proxy/model/index.js';
 import { checkOrder } from '../../features/start-order/model/service-order.js';
 import { checkGrantedLimits, withGrantedLimits } from '../../features/users/model/preview-limits.js';
-import { LOSE_LABEL } from '../../specs/losses.js';
+import { withoutLoseLabel } from '../../specs/losses.js';
 import { checkMajorities } from '../../specs/member-drains.js';
 import type { ReadTransaction } from '../../store/index.js';
 import type { ServiceDraft, WriteContext } from './deps.js';
 
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
-  const plain =
-    spec.annotations?.labels[LOSE_LABEL] === undefined ? spec : withLabels(spec, { [LOSE_LABEL]: undefined });
-  const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(withOwnLogin(plain, old))));
+  const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(withOwnLogin(withoutLoseLabel(spec), old))));
   const mounted = withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec);
   return withDataPin(tx, withEarlierImage(mounted, old?.spec), old);
 }

@@ -68,6 +68,8 @@ export interface LossGate {
     named: readonly string[],
     signal: AbortSignal,
   ): Promise<(tx: ReadTransaction, draft: ServiceDraft) => void>;
+  /** For a secret that gets these data, in the transaction of that change. */
+  checkSecretData(tx: ReadTransaction, old: Secret, data: Uint8Array, named: readonly string[]): void;
   /** Asks the nodes for their volumes. */
   checkNodeRemoval(node: Node, named: readonly string[], signal: AbortSignal): Promise<void>;
 }

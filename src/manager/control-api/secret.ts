@@ -1,5 +1,6 @@
 import { unlessInternal, type Secret, type SecretSpec } from '../../api/index.js';
 import { invalid } from '../../base/index.js';
+import { lossIdsInLabel, withoutLoseLabel } from '../../specs/losses.js';
 import type { ReadTransaction } from '../../store/index.js';
 import { commit, type ControlContext, type Handlers } from './deps.js';
 import { missing, notFound } from './errors.js';
@@ -38,11 +39,12 @@ function changingHandlers(control: ControlContext): Handlers<'updateSecret' | 'c
       if (secretId === '' || version === undefined || given === undefined) {
         throw missing('secret_id', 'secret_version', 'spec');
       }
-      return await commit(control, call, (tx) => ({
-        secret: redactedSecret(
-          updatePayload(tx, control, 'secret', { old: requiredSecret(tx, secretId), given, version }),
-        ),
-      }));
+      return await commit(control, call, (tx) => {
+        const old = requiredSecret(tx, secretId);
+        const secret = updatePayload(tx, control, 'secret', { old, given: withoutLoseLabel(given), version });
+        if (secret.id !== old.id) control.gate?.checkSecretData(tx, old, given.data, lossIdsInLabel(given.annotations));
+        return { secret: redactedSecret(secret) };
+      });
     },
     createSecret: async ({ spec }, call) => {
       validateSecretSpec(spec);

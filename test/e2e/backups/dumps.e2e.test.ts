@@ -63,6 +63,11 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await control(`stack deploy ${stack} --yes`, 0, `${home}/${stack}`);
     }
 
+    async function changePassword(stack: string, db: object) {
+      await writeProject(stack, db, {});
+      await control(`stack deploy ${stack} --yes --lose PRINTED`, 0, `${home}/${stack}`);
+    }
+
     async function writeProject(stack: string, db: object, more: object, files: Record<string, string> = {}) {
       const project = { services: { db }, volumes: { data: { labels: BACKED_UP } }, ...more };
       const all = { 'compose.yaml': JSON.stringify(project), 'restic.env': s3.resticEnv(stack), ...files };
@@ -182,7 +187,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
         CREATE TABLE t AS SELECT generate_series(1, 100) n; CREATE INDEX near ON t (g(n))`);
         await control('data backup odd_data');
         await sql("DELETE FROM t; ALTER ROLE app PASSWORD 'new'");
-        await deploy('odd', db('new'));
+        await changePassword('odd', db('new'));
         expect(await control('data restore odd_data --method dump --yes')).toMatch(
           /warning: odd_data: database app: not restored: CREATE INDEX near .*function f\(integer\) does not exist/,
         );
@@ -213,7 +218,7 @@ requires(NEEDED)('dumps of databases, in an S3 server', () => {
       await deploy('words', db('old'));
       await inDatabase('words', "mariadb -h 127.0.0.1 -pold -e 'GRANT PROCESS ON *.* TO app'");
       await control('data backup words_data');
-      await deploy('words', db('new'));
+      await changePassword('words', db('new'));
       await control('data restore words_data --method dump --yes');
       const ask = "mariadb -pnew -e 'SELECT 1'; mariadb -h 127.0.0.1 -u app -pnew -e 'SHOW GRANTS'";
       expect(await inDatabase('words', ask)).toContain('GRANT PROCESS');

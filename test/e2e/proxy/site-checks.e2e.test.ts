@@ -45,7 +45,7 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
     return report.findings.filter(({ code }) => code === 'site-down' || code === 'deployment-failed');
   }
 
-  async function deploy(password: string, timeout = '1m') {
+  async function deploy(password: string, timeout = '1m', flags = '') {
     const db = {
       image: DATABASE_IMAGE,
       restart: 'always',
@@ -63,7 +63,7 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
     };
     await writeFile(`${directory}/compose.yaml`, JSON.stringify({ services: { db, web }, volumes: { pg: {} } }));
     const { code, stdout, stderr } = await swarm.trySwarmctl(
-      `stack deploy shop --yes --file ${directory}/compose.yaml`,
+      `stack deploy shop --yes --file ${directory}/compose.yaml ${flags}`.trim(),
     );
     return { code, text: stdout + stderr };
   }
@@ -125,7 +125,7 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
   });
 
   it('fails a deployment with a wrong database password', async () => {
-    const { code, text } = await deploy('second-password', '5s');
+    const { code, text } = await deploy('second-password', '5s', '--lose PRINTED');
     expect(text).toContain('reads POSTGRES_PASSWORD only at its first start');
     expect(text).toContain(`${SHOP} answers 500, but it worked before`);
     expect(text).toContain('password authentication failed');
@@ -137,7 +137,10 @@ requires({ ...PROXY_LAB, postgres: true, browser: true })('a site without a heal
   });
 
   it('works again after the correction', async () => {
-    expect(await deploy('first-password')).toEqual({ code: 0, text: expect.stringContaining('answers 200') });
+    expect(await deploy('first-password', '1m', '--lose PRINTED')).toEqual({
+      code: 0,
+      text: expect.stringContaining('answers 200'),
+    });
     expect(await statusOf()).toBe(200);
     await eventually(async () => expect(await findings()).toEqual([]), HEAVY);
   });

@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import {
   BUSY_DATABASES,
   databaseOf,
@@ -28,7 +29,11 @@ const DATABASES = [
     name: 'MariaDB',
     image: 'mariadb:11',
     directory: '/var/lib/mysql',
-    environment: { MARIADB_ROOT_PASSWORD: 'root', MARIADB_USER: 'app', MARIADB_PASSWORD: '${DB_PASSWORD}' },
+    environment: {
+      MARIADB_ROOT_PASSWORD: '${ROOT_PASSWORD:-root}',
+      MARIADB_USER: 'app',
+      MARIADB_PASSWORD: '${DB_PASSWORD}',
+    },
     login: 'MYSQL_PWD=$DB_PASSWORD mariadb -h db -u app -Ne "SELECT 6 * 7"',
     alter: (password: string) => `mariadb -proot -e "ALTER USER app IDENTIFIED BY '${password}'"`,
   },
@@ -51,6 +56,13 @@ requires(BUSY_DATABASES)('changes of a password', () => {
     const deploy = (password: string, services = '', code = 0) =>
       run(`echo DB_PASSWORD=${password} >.env; swarmctl stack deploy ${stack} ${services} --yes`, code);
     const setInDatabase = (password: string) => host.run(`docker exec ${databaseOf(stack)} ${alter(password)}`);
+
+    /** Runs the commands of a refusal, and types the password as often as they ask for it. */
+    async function paste(refusal: string, password: string): Promise<void> {
+      const commands = refusal.match(/(?<=^ +)swarmctl task exec .*/gm) ?? [];
+      expect(commands).not.toEqual([]);
+      for (const command of commands) await run(`${command} <<'END'\n${password}\n${password}\nEND`);
+    }
 
     /** Returns what the command has printed before it has changed anything. */
     async function restore(flags = ''): Promise<string> {
@@ -105,8 +117,10 @@ requires(BUSY_DATABASES)('changes of a password', () => {
     it('stop, backup, start, change, restore: warns, and names the dump', LONG, async () => {
       await run(`swarmctl data backup ${volume}; swarmctl stack start ${stack}`);
       expect(await application()).toBe('works');
-      await setInDatabase('second');
-      expect(await deploy('second')).toContain('only at its first start');
+      const refusal = await deploy('second', '', 1);
+      expect(await application()).toBe('works');
+      await paste(refusal, 'second');
+      await deploy('second', `--lose ${printedIds(refusal)}`);
       expect(await application()).toBe('works');
       const plan = await restore();
       expect(plan).toMatch(/warning: .*may be locked out: --snapshot/);
@@ -119,8 +133,11 @@ requires(BUSY_DATABASES)('changes of a password', () => {
       expect(await application()).toBe('works');
     });
 
-    it('change, rollback: warns', LONG, async () => {
-      expect(await run(`swarmctl stack rollback ${stack} --to 1`)).toMatch(/such as \.env[^]*only at its first start/);
+    it('change, rollback: is refused', LONG, async () => {
+      const rollBack = `swarmctl stack rollback ${stack} --to 1`;
+      const refusal = await run(rollBack, 1);
+      expect([refusal, await application()]).toEqual([expect.stringContaining('only at its first start'), 'works']);
+      await run(`${rollBack} --lose ${printedIds(refusal)}`);
       expect(await application()).toBe('is locked out');
     });
 
@@ -137,9 +154,23 @@ requires(BUSY_DATABASES)('changes of a password', () => {
       expect(await application()).toBe('works');
     });
 
-    it('change of .env, deployment of the application alone: warns', LONG, async () => {
-      expect(await deploy('third', 'web')).toContain(`but the old one stays in ${stack}_db`);
-      expect(await application()).toBe('is locked out');
+    it('change of .env, deployment of the application alone: is refused', LONG, async () => {
+      expect(await deploy('third', 'web', 1)).toContain(`another password in DB_PASSWORD than ${stack}_db`);
+      expect(await application()).toBe('works');
+    });
+
+    it('a password with quotes and a backslash: works after the printed commands', LONG, async () => {
+      const password = String.raw`a"b\c$d%s`;
+      const deployWith = (flags: string, code: number) =>
+        run(
+          `DB_PASSWORD='${password}' ROOT_PASSWORD='${password}' swarmctl stack deploy ${stack} --yes ${flags}`,
+          code,
+        );
+      const refusal = await deployWith('', 1);
+      await paste(refusal, password);
+      await deployWith(`--lose ${printedIds(refusal)}`, 0);
+      expect(await application()).toBe('works');
+      expect(await run(`swarmctl data backup ${volume}`)).not.toContain('rejects');
       await run(`swarmctl stack rm ${stack}`);
     });
   });

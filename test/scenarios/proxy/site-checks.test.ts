@@ -67,7 +67,7 @@ interface Shop {
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 'shop_pg', secret, labels }: Shop) {
+function itemsOf({ image = 'web:1', env = 'MODE=right', volume = 'shop_pg', secret, labels }: Shop) {
   const item = (name: string, value: object, own = {}) => {
     const annotations = { name, labels: { [NAMESPACE_LABEL]: 'shop', ...own } };
     const mode = { case: 'replicated', value: { replicas: 1n } } as const;
@@ -87,7 +87,7 @@ function itemsOf({ image = 'web:1', env = 'POSTGRES_PASSWORD=right', volume = 's
   ];
 }
 
-/** The site answers 500 while the database has another password than initially. */
+/** The site answers 500 while the database has a wrong setting. */
 async function begin(managers = 1) {
   const site = simulateTraefik();
   const cluster = new SimCluster({ seed: 1, script: () => ({ logs: ['cannot log in with very-secret-token'] }) });
@@ -128,7 +128,7 @@ async function begin(managers = 1) {
   return { site, cluster, stored, run, submit, deploy, plan, revisions, findings, serve };
 }
 
-const WRONG = { env: 'POSTGRES_PASSWORD=wrong' };
+const WRONG = { env: 'MODE=wrong' };
 const ROLLS_BACK = { 'com.swarmkit.stack.on-failure': 'rollback' };
 const DOWN = { code: 'site-down', what: 'https://shop.test answers 500' };
 const ended = (code: number, text: string | RegExp) => ({ code, err: expect.stringMatching(text) });
@@ -309,21 +309,22 @@ describe('a deployment', () => {
     expect(await deploy()).toMatchObject(ended(0, 'answers 200'));
   });
 
-  it('warns in its plan of a variable that the database reads only at its first start', async () => {
+  it('names in its plan a variable that the database reads only at its first start', async () => {
     const { deploy, plan } = await begin();
-    const warnings = async (shop: Shop) =>
+    const lost = async (shop: Shop) =>
       (await plan(shop)).steps
-        .flatMap((step) => step.plan?.warnings ?? [])
-        .filter((one) => one.includes('first start'));
-    expect(await warnings({})).toEqual([]);
-    await deploy();
-    expect(await warnings(WRONG)).toEqual([expect.stringContaining('reads POSTGRES_PASSWORD only')]);
-    for (const shop of [{}, { env: 'TZ=UTC' }, { ...WRONG, volume: 'shop_pg2' }, { ...WRONG, volume: '' }])
-      expect(await warnings(shop)).toEqual([]);
+        .flatMap(({ losses }) => losses)
+        .flatMap(({ name, text }) => (text.includes('first start') ? name : []));
+    const [first, second] = [{ env: 'POSTGRES_PASSWORD=first' }, { env: 'POSTGRES_PASSWORD=second' }];
+    expect(await lost(first)).toEqual([]);
+    await deploy(first);
+    expect(await lost(second)).toEqual(['shop_db.POSTGRES_PASSWORD']);
+    for (const shop of [first, { env: 'TZ=UTC' }, { ...second, volume: 'shop_pg2' }, { ...second, volume: '' }])
+      expect(await lost(shop)).toEqual([]);
     const env = 'POSTGRES_PASSWORD_FILE=/run/secrets/password';
     await deploy({ env, secret: 'first' });
-    expect(await warnings({ env, secret: 'first' })).toEqual([]);
-    expect(await warnings({ env, secret: 'second' })).toEqual([expect.stringContaining('POSTGRES_PASSWORD_FILE')]);
+    expect(await lost({ env, secret: 'first' })).toEqual([]);
+    expect(await lost({ env, secret: 'second' })).toEqual(['shop_db.POSTGRES_PASSWORD_FILE']);
   });
 });
 

@@ -219,56 +219,17 @@ const TABLE: Readonly<Record<CheckName, Mistake>> = {
     words: /PostgreSQL 15 cannot open the files of version 17 in shop_pg/,
     answers: { ...ALL_REFUSE, ...NOT_BY_SCALING, ...NOT_BY_RESTORE },
   },
-  'unsaved password': {
-    service: 'web',
-    settings: { env: ['DB_PASSWORD=other'] },
-    flags: '--env-add DB_PASSWORD=other',
-    before: ['stack env set shop PASSWORD=sesame'],
-    words: /but not the stored PASSWORD.*swarmctl stack env set shop PASSWORD/,
-    answers: {
-      ...ALL_WARN,
-      ...deployments('passes: its client compares the stored variables with .env and the shell'),
-      ...NOT_BY_SCALING,
-      ...NOT_BY_RESTORE,
-    },
-  },
-  'shared password': {
-    service: 'web',
-    settings: { env: ['DB_PASSWORD=other'] },
-    flags: '--env-add DB_PASSWORD=other',
-    words: /the old one stays in shop_db|password of shop_web is not in the variables of shop_db/,
-    restore: async (shop) => {
-      await shop.store('other');
-      await shop.deploy(['web']);
-      return shop.restore();
-    },
-    answers: { ...ALL_WARN, ...NOT_BY_SCALING, restore: 'warns' },
-  },
-  'client password': {
-    service: 'web',
-    settings: { env: ['DB_PASSWORD=other'] },
-    flags: '--env-add DB_PASSWORD=other',
-    before: ['service update shop_db --env-add POSTGRES_PASSWORD=other'],
-    words: /set it in the database of shop_db/,
-    answers: {
-      ...ALL_WARN,
-      ...stackRollbacks('passes: it takes the database along, which gets its own warning'),
-      ...NOT_BY_SCALING,
-      ...NOT_BY_RESTORE,
-      deployment: 'passes: it takes the database along, which gets its own warning',
-    },
-  },
-  'database password': {
+  password: {
     service: 'db',
     settings: { env: ['POSTGRES_PASSWORD=other'] },
     flags: '--env-add POSTGRES_PASSWORD=other',
     words: /reads POSTGRES_PASSWORD only at its first start|gets the passwords of the backup/,
     restore: async (shop) => {
       await shop.store('other');
-      await shop.deploy();
+      await shop.deploy(['db', 'web'], true);
       return shop.restore('--method files');
     },
-    answers: { ...ALL_WARN, ...NOT_BY_SCALING, restore: 'warns' },
+    answers: { ...ALL_REFUSE, ...NOT_BY_SCALING, restore: 'warns' },
   },
   volume: {
     service: 'db',

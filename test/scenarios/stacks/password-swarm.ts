@@ -9,10 +9,11 @@ import {
   ServiceSpecSchema,
   type Service,
 } from '../../../src/api/index.js';
-import { NEVER } from '../../../src/base/index.js';
+import { errorText, NEVER } from '../../../src/base/index.js';
 import { DATA_LABEL } from '../../../src/features/data/model/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { lossIds } from '../../../src/specs/losses.js';
 import { isStopped } from '../../../src/specs/stops.js';
 import { by } from '../../../src/store/index.js';
 import { RestoreSwarm } from '../backups/restore-swarm.js';
@@ -62,14 +63,18 @@ export class PasswordSwarm {
     return (await this.swarm.succeed(`stack env set shop DB_PASSWORD=${password}`)).err;
   }
 
-  /** Returns the warnings of the plan. */
-  async deploy(names: readonly ('db' | 'web')[] = ['db', 'web']): Promise<string> {
+  /** Returns the warnings of the plan, or the refusal. */
+  async deploy(names: readonly ('db' | 'web')[] = ['db', 'web'], acceptsLosses = false): Promise<string> {
     const { cluster } = this.swarm;
     const client = createClient(Deployments, cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET));
     const items = names.map((name) => ({ object: { case: 'service', value: specOf(name, this.stored) } }) as const);
-    const request = { stack: 'shop', order: { id: `order${cluster.store.version}` }, declared: { items } };
+    const request = { stack: 'shop', declared: { items } };
     const { steps } = await cluster.wait(client.planStack(ReadableStream.from([request]), { signal: NEVER }));
-    await cluster.wait(client.deployStack(ReadableStream.from([request]), { signal: NEVER }));
+    const lose = acceptsLosses ? lossIds(steps.flatMap(({ losses }) => losses)) : [];
+    const order = { id: `order${cluster.store.version}`, lose };
+    const deployed = client.deployStack(ReadableStream.from([{ ...request, order }]), { signal: NEVER });
+    const refusal = await cluster.wait(deployed.then(() => undefined, errorText));
+    if (refusal !== undefined) return refusal;
     await this.swarm.succeed('stack follow shop');
     return steps.flatMap(({ risks }) => risks.map((risk) => `warning: ${risk}\n`)).join('');
   }

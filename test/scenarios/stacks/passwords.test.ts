@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 import { PasswordSwarm } from './password-swarm.js';
 
@@ -32,26 +33,26 @@ const COMMANDS: Readonly<Record<string, (shop: PasswordSwarm) => Promise<string>
 async function changePassword(shop: PasswordSwarm, password: string): Promise<string> {
   shop.inData = password;
   await shop.store(password);
-  return shop.deploy();
+  return shop.deploy(['db', 'web'], true);
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
-  'locks the application out only after a warning, in the order of seed %i',
+  'locks the application out only by a restore, which warns, in the order of seed %i',
   { timeout: 300_000 },
   async (seed) => {
     const random = new SeededRandom(seed);
     const pick = <T>(all: readonly T[]): T => all[Math.floor(random.float() * all.length)] as T;
     const shop = await PasswordSwarm.start();
     const order: string[] = [];
-    let lockouts = 0;
+    let refusals = 0;
     for (let step = 0; step < STEPS; step++) {
       if (random.float() < 0.3) {
         await shop.store(pick(PASSWORDS));
         order.push(`store ${shop.stored}`);
       }
       if (random.float() < 0.2 && !shop.isStopped) {
-        shop.inData = pick(PASSWORDS);
-        order.push(`alter ${shop.inData}`);
+        await changePassword(shop, pick(PASSWORDS));
+        order.push(`change to ${shop.inData}`);
       }
       // Most users repair a lockout, in the database.
       if (shop.isLockedOut && !shop.isStopped && random.float() < 0.7) {
@@ -63,11 +64,12 @@ it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
       const worked = !shop.isLockedOut;
       const said = await command(shop);
       expect(said).not.toMatch(/second|third|=first|:first/);
+      if (said.includes('--lose')) refusals++;
       if (!worked || !shop.isLockedOut) continue;
-      lockouts++;
+      expect(name, order.join(', ')).toMatch(/^(restore|undo)/);
       expect(said, order.join(', ')).toMatch(WARNING);
     }
-    expect(lockouts).toBeGreaterThan(0);
+    expect(refusals).toBeGreaterThan(0);
     expect(shop.swarm.cluster.errors).toEqual([]);
   },
 );
@@ -99,7 +101,7 @@ describe('a restore', () => {
   it('warns of files from a time when only the variable had changed', async () => {
     const shop = await PasswordSwarm.start();
     await shop.store('second');
-    await shop.deploy();
+    await shop.deploy(['db', 'web'], true);
     await shop.backUp();
     shop.inData = 'second';
     expect(await shop.restore()).toMatch(/warning: .*rejected those of the service's variables.*--method dump/);
@@ -109,7 +111,7 @@ describe('a restore', () => {
     for (const changed of ['web', 'db'] as const) {
       const shop = await PasswordSwarm.start();
       await shop.store('second');
-      await shop.deploy([changed]);
+      await shop.deploy([changed], true);
       expect(await shop.restore()).toContain('warning: the password of shop_web is not in the variables of shop_db');
     }
   });
@@ -124,11 +126,19 @@ describe('a restore', () => {
 describe('a new password of a database', () => {
   const FIRST_START = 'shop_db reads POSTGRES_PASSWORD only at its first start';
 
-  it('gets a warning although the service has no task', async () => {
+  it('is refused with the command that sets it, also while the service has no task', async () => {
     const shop = await PasswordSwarm.start();
     await shop.swarm.succeed('service scale shop_db=0');
     await shop.swarm.cluster.step(30_000);
-    expect(await changePassword(shop, 'second')).toContain(FIRST_START);
+    await shop.store('second');
+    expect(await shop.deploy()).toMatch(/only at its first start.*swarmctl task exec shop_db.1 .*psql.* --lose/);
+  });
+
+  it('is refused for a client alone, unless that changes to another account', async () => {
+    const shop = await PasswordSwarm.start();
+    await shop.store('second');
+    expect(await shop.deploy(['web'])).toMatch(/shop_web would have another password in DATABASE_URL.* --lose/);
+    await shop.swarm.succeed('service update shop_web --env DATABASE_URL=postgres://reader:third@db/shop');
   });
 
   it('gets a warning if the stack was removed, and has left its volume', async () => {
@@ -145,19 +155,30 @@ describe('a new password of a database', () => {
     expect((await swarm.succeed('service update new --env-add POSTGRES_PASSWORD=a --detach')).err).toBe('');
   });
 
-  it('gets a warning of the automatic rollback', async () => {
+  it('is not taken back by an automatic rollback', async () => {
     const shop = await PasswordSwarm.start();
-    for (const flags of ['--update-on-failure rollback', '--label-add com.swarmkit.stack.on-failure=rollback']) {
-      const { err } = await shop.swarm.run(`service update shop_db --env-add POSTGRES_PASSWORD=b ${flags}`, 'n');
-      expect(err).toContain('rolls back to the old POSTGRES_PASSWORD, but its database does not');
-    }
+    const { swarm } = shop;
+    await swarm.succeed('service update shop_web --label-add com.swarmkit.stack.on-failure=rollback');
+    await swarm.cluster.step(60_000);
+    shop.inData = 'second';
+    await swarm.succeed('service update shop_db --env-add POSTGRES_PASSWORD=second --lose PRINTED --detach');
+    swarm.service = { runMs: 100, exitCode: 1 };
+    await swarm.succeed('service update shop_web --env DATABASE_URL=postgres://shop:second@db/shop --detach');
+    await swarm.cluster.step(120_000);
+    expect([shop.isLockedOut, (await swarm.run('cluster doctor')).out]).toEqual([
+      false,
+      expect.stringMatching(/only\s+a\s+user\s+can\s+accept/),
+    ]);
   });
 
-  it('gets a warning as the new data of a secret', async () => {
+  it('may move into a secret, whose new data are refused', async () => {
     const { swarm } = await PasswordSwarm.start();
-    await swarm.succeed('secret create pw --file /restic.env --label com.swarmkit.versions=3');
+    const store = (command: string, input: string) => swarm.begin(`secret ${command} --file -`, { input }).end();
+    await store('create pw --label com.swarmkit.versions=3', 'first\n');
     await swarm.succeed('service update shop_db --secret-add pw --env POSTGRES_PASSWORD_FILE=/run/secrets/pw');
-    const { err } = await swarm.begin('secret update pw --file -', { input: 'other' }).end();
-    expect(err).toContain('shop_db reads POSTGRES_PASSWORD_FILE only at its first start');
+    const { code, err } = await store('update pw', 'other');
+    expect([code, err]).toEqual([1, expect.stringContaining('shop_db reads POSTGRES_PASSWORD_FILE only at its first')]);
+    expect((await store(`update pw --label-add com.swarmkit.lose=${printedIds(err)}`, 'other')).code).toBe(0);
+    expect((await swarm.succeed('secret inspect pw')).out).not.toContain('com.swarmkit.lose');
   });
 });

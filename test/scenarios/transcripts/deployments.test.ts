@@ -60,6 +60,9 @@ transcript('deploy-change', async (scene) => {
   await deployed(scene);
   scene.checkOut(shop({ tag: '2', password: 'second', greeting: 'hi' }));
   scene.say('The image of web, a greeting and the password of the database change.');
+  await scene.run('stack deploy shop --yes');
+  scene.say('The password stays as it was.');
+  scene.checkOut(shop({ tag: '2', greeting: 'hi' }));
   await scene.run('stack deploy shop', { typed: ['y'] });
   await scene.run('stack rollback shop --yes');
 });

@@ -16,7 +16,6 @@ import {
   type Secret,
 } from '../../../api/index.js';
 import { Code, humanSize, SwarmError } from '../../../base/index.js';
-import { firstStartSecretWarnings } from '../../../features/deployments/manager/index.js';
 import {
   EMPTY_DATA_WARNING,
   payloadLabelWarning,
@@ -225,10 +224,6 @@ async function updatePayload<T extends Secret | Config>(
   // Managers would take an update that changes nothing for an empty file.
   if (data === undefined && isDeepStrictEqual({ ...labels }, { ...object.spec?.annotations?.labels })) {
     return session.printObject(kind.schema, object, async () => object.id);
-  }
-  if (data !== undefined && kind.noun === 'secret') {
-    const { services } = await session.control.listServices({}, session.call);
-    for (const warning of firstStartSecretWarnings(services, object.id)) await warn(session, warning);
   }
   const changed = await kind.update(session, object, labels, data).catch((error: unknown) => {
     throw data === undefined ? error : withVersionsRemedy(error, kind.noun, object, labels);

@@ -1,7 +1,7 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
 export { basisOf } from './basis.js';
-export { firstStartSecretWarnings } from './checks/first-start-variables.js';
 export { lostMajorities } from './checks/member-changes.js';
+export { lossesOfSecret } from './checks/passwords.js';
 export { checkServiceLosses, checkServiceRequest } from './check-service.js';
 export { needsForecast } from './checks/stranded.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';

@@ -1,14 +1,13 @@
 import { isQuotedIn, type DataLoss } from '../../../../api/index.js';
 import { fullNetworks } from '../full-networks.js';
 import type { Change, Problem, ChangeKind } from './change.js';
-import { firstStartVariables } from './first-start-variables.js';
 import { identified } from './loss-ids.js';
 import { losses } from './losses.js';
 import { otherMajorVersions } from './major-versions.js';
 import { weakGroups } from './members.js';
 import { missingObjects } from './missing-objects.js';
 import { asOutages, changesLabels } from './outages.js';
-import { clientPasswords, sharedPasswords, unsavedPasswords } from './passwords.js';
+import { lockouts } from './passwords.js';
 import { secondServers } from './second-servers.js';
 import { stoppedDependencies } from './stopped-dependencies.js';
 import { strandedTasks } from './stranded.js';
@@ -40,10 +39,7 @@ export const CHECKS = {
   'weak group': { find: weakGroups, refuses: ['deployment'], findsLosses: true },
   loss: { find: losses, refuses: [], findsLosses: true },
   'major version': { find: otherMajorVersions, refuses: [], findsLosses: true },
-  'unsaved password': { find: unsavedPasswords, refuses: [] },
-  'shared password': { find: sharedPasswords, refuses: [] },
-  'client password': { find: clientPasswords, refuses: [] },
-  'database password': { find: firstStartVariables, refuses: [] },
+  password: { find: lockouts, refuses: [], findsLosses: true },
   volume: { find: changedVolumes, refuses: [], findsLosses: true },
 } as const satisfies Record<string, Check>;
 

@@ -22,7 +22,8 @@ interface Settings {
 }
 
 function service({ name = 'web', labels, volume, hasSecret, ...container }: Settings): Service {
-  const mounts = volume === undefined ? [] : [{ type: Mount_Type.VOLUME, source: volume, target: '/files' }];
+  const [source, target = '/files'] = volume?.split(':') ?? [];
+  const mounts = source === undefined ? [] : [{ type: Mount_Type.VOLUME, source, target }];
   const secrets = hasSecret === true ? [{ secretName: 'key' }] : [];
   return create(ServiceSchema, {
     id: name,
@@ -92,6 +93,59 @@ describe('nothing is lost with', () => {
   it('the rollback of a release that has added a domain and a password, unless that protects a database', () => {
     expect(lost([{ labels: HOST, env: ['SMTP_PASSWORD=a'] }], [{}], 'stack rollback')).toEqual([]);
     expect(lost([LOCKED], [redis()], 'stack rollback')).toEqual(['web.command']);
+  });
+});
+
+describe('the passwords of a database', () => {
+  const mariadb = (...env: string[]): Settings => ({
+    name: 'db',
+    image: 'mariadb:11',
+    env,
+    volume: 'db:/var/lib/mysql',
+  });
+  const postgres = (...env: string[]): Settings => ({
+    ...mariadb(...env),
+    image: 'postgres',
+    volume: 'db:/var/lib/postgresql',
+  });
+  const web = (...env: string[]): Settings => ({ env });
+
+  it.each<[string, Settings[], Settings[], string[]]>([
+    ['another user', [postgres('POSTGRES_USER=a')], [postgres('POSTGRES_USER=b')], ['db.POSTGRES_USER']],
+    ['a first password', [postgres()], [postgres('POSTGRES_PASSWORD=a')], ['db.POSTGRES_PASSWORD']],
+    ['the defaults, written out', [postgres()], [postgres('POSTGRES_USER=postgres', 'POSTGRES_DB=postgres')], []],
+    ['a setting that no client has', [postgres()], [postgres('POSTGRES_INITDB_ARGS=-k')], []],
+    ["MariaDB's name for a variable", [mariadb('MYSQL_PASSWORD=a')], [mariadb('MARIADB_PASSWORD=a')], []],
+    [
+      'a server whose client stays behind',
+      [mariadb('MYSQL_PASSWORD=a'), web('DB_PASS=a')],
+      [mariadb('MYSQL_PASSWORD=b'), web('DB_PASS=a')],
+      ['db.MYSQL_PASSWORD', 'web.DB_PASS'],
+    ],
+    [
+      'a client alone',
+      [mariadb('MYSQL_PASSWORD=a'), web('DB_PASS=a', 'ADMIN_PASSWORD=a')],
+      [mariadb('MYSQL_PASSWORD=a'), web('DB_PASS=b', 'ADMIN_PASSWORD=b')],
+      ['web.DB_PASS'],
+    ],
+    [
+      'a client of another server',
+      [mariadb('MYSQL_PASSWORD=a'), web('DB_PASS=a', 'DB_HOST=db')],
+      [mariadb('MYSQL_PASSWORD=a'), web('DB_PASS=b', 'DB_HOST=cloud')],
+      [],
+    ],
+  ])('%s', (_, before, after, names) => {
+    expect(lost(before, after)).toEqual(names);
+  });
+
+  it('change with those of its clients if it is Redis, which an update of one service cannot show', () => {
+    const stack = (server: string, client: string) => [
+      { ...redis('--requirepass', server), name: 'kv' },
+      web(`REDIS_URL=redis://:${client}@kv`),
+    ];
+    expect(lost(stack('a', 'a'), stack('b', 'a'))).toEqual(['web.REDIS_URL']);
+    expect(lost(stack('a', 'a'), stack('b', 'b'))).toEqual([]);
+    expect(lost(stack('a', 'a'), stack('b', 'a'), 'update')).toEqual([]);
   });
 });
 

@@ -1,102 +1,161 @@
-import { isJob, nameOf, stackOf, type Service } from '../../../../api/index.js';
-import { argv, commandLine, listOf } from '../../../../base/index.js';
+// The images of most databases read their passwords only at the first start, when the data directory is empty. The swarm
+// cannot see which password a database has, so it takes the deployed one for it.
+import {
+  containerOfSpec,
+  DataLoss_Kind,
+  isJob,
+  nameOf,
+  stackOf,
+  type DataLoss,
+  type Secret,
+  type Service,
+} from '../../../../api/index.js';
+import { cutAt, listOf } from '../../../../base/index.js';
 import { isCronJob, isDeclared } from '../../../../specs/job-kinds.js';
+import { lossOfKind, withLossId } from '../../../../specs/losses.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { dataRecord, lastServer, programOf, servedFiles } from '../../../data/model/index.js';
 import { firstStartVariablesOf, isForDatabase, passwordsOf } from '../../../data/model/passwords.js';
-import { storedVariables } from '../../../variables/model/records.js';
-import { isRollback, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
+import { problemWith, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
+import { hasNeverRun } from './never-ran.js';
+import { setPasswordCommand } from './password-commands.js';
 
-interface ChangedPassword {
-  readonly variable: string;
-  readonly before: string;
-  readonly after: string;
-}
+/** Those of the variables of a first start that clients log in with. */
+const ACCOUNT = /_(PASSWORD(_HASH)?|USER(NAME)?|DB|DATABASE)(_FILE)?$/;
 
-/** Warns if a service's password changes, while another service of its stack still has the old password. */
-export function sharedPasswords(change: Change): readonly Problem[] {
-  return writtenServices(change).flatMap((written) => {
-    const { name, next } = written;
-    const dropped = changedPasswords(written).filter(({ before }) => !hasPassword(next, before));
-    if (dropped.length === 0) return [];
-    const peers = change.after.filter((other) => stackOf(other.spec) === change.stack && runsAgain(other));
-    const shared = dropped.filter(({ before }) => peers.some((other) => hasPassword(other, before)));
-    if (shared.length === 0) return [];
-    const stillUsing = peers.filter((other) => shared.some(({ before }) => hasPassword(other, before))).map(nameOf);
-    const text =
-      `${name} gets another password in ${listOf(shared.map(({ variable }) => variable))}, ` +
-      `but the old one stays in ${listOf(stillUsing)}: if they must match, change them together`;
-    return { service: name, text };
+/** Finds the changes after which a database would reject its clients: the server's account changes, or only a client's. */
+export function lockouts(change: Change): readonly Problem[] {
+  const written = writtenServices(change);
+  const ofServers = written.flatMap((one) => changedAccounts(change, one));
+  const isNamed = (server: Service): boolean => ofServers.some(({ service }) => service === nameOf(server));
+  const hasNewPassword = written.some(({ old, next }) =>
+    [...passwordsOf(old?.spec)].some(([variable, password]) => passwordsOf(next.spec).get(variable) !== password),
+  );
+  if (!hasNewPassword || change.stack === undefined) return ofServers;
+  const services = change.after.flatMap((next) => {
+    const name = nameOf(next);
+    const counts = stackOf(next.spec) === change.stack && (change.written.has(name) || runsAgain(next));
+    return counts ? { name, old: change.before.find(({ id }) => id === next.id), next } : [];
   });
+  const servers = services.filter(({ next }) => isSeenWithClients(change, next, isNamed(next)));
+  return [...ofServers, ...servers.flatMap((server) => services.flatMap((client) => splitPasswords(server, client)))];
 }
 
-/**
- * Warns if a client of a database gets a new password, but the database's service does not. It warns even if that
- * service's variables already have the new password, because a database reads them only at its first start.
- */
-export function clientPasswords(change: Change): readonly Problem[] {
-  const changed = writtenServices(change).flatMap((written) =>
-    changedPasswords(written).map((password) => ({ ...password, client: written.next })),
-  );
-  if (changed.length === 0) return [];
-  const databases = change.after.filter(
-    ({ spec }) => stackOf(spec) === change.stack && firstStartVariablesOf(spec).size > 0,
-  );
-  // Skip two cases that other checks report: a database whose password changes too (`firstStartVariables`), and one
-  // that still has the client's old password (`sharedPasswords`).
-  const unchanged = databases.filter((database) => !changed.some(({ client }) => client === database));
-  return changed.flatMap(({ client, variable, before, after }) => {
-    if (databases.includes(client) || databases.some((database) => hasPassword(database, before))) return [];
-    const holder = databases.find((database) => hasPassword(database, after));
-    const affected = unchanged.filter((database) =>
-      holder === undefined ? isForDatabase(variable) : database === holder,
+/** What the servers that read this secret at their first start lose if it gets other data. The swarm passes those on. */
+export function lossesOfSecret(tx: ReadTransaction, old: Secret, data: Uint8Array): readonly DataLoss[] {
+  if (textIn(data) === textIn(old.spec?.data)) return [];
+  return tx
+    .find('service', by.referencedSecret(old.id))
+    .filter((server) => hasDatabase(tx, server))
+    .flatMap((server) =>
+      [...firstStartVariablesOf(server.spec)].flatMap(([variable, value]) =>
+        value === old.id && ACCOUNT.test(variable) ? withLossId(accountLoss(server, server, variable), old.id) : [],
+      ),
     );
-    if (affected.length === 0) return [];
-    const text =
-      `${nameOf(client)} gets another password in ${variable}: ` +
-      `unless it is set already, set it in the database of ${affected.map(nameOf).join(' or ')}, with swarmctl task exec`;
-    return { service: nameOf(client), text };
+}
+
+function changedAccounts({ tx, before }: Change, { name, old, next }: WrittenService): readonly Problem[] {
+  const files = servedFiles(next.spec);
+  const account = accountOf(tx, next);
+  if (files === undefined || account.size === 0) return [];
+  const servesTheFiles = ({ spec }: Service): boolean => {
+    const own = servedFiles(spec);
+    return own?.source === files.source && own.directory === files.directory;
+  };
+  // After a rename, another service has run the database on these files so far.
+  const server = old !== undefined && servesTheFiles(old) ? old : before.find(servesTheFiles);
+  if (server === undefined) {
+    // A removed service has left no variables to compare with. It has no clients that work now, either.
+    const record = dataRecord(tx, files.source);
+    if (record === undefined || lastServer(record) === undefined) return [];
+    const variables = listOf([...account.values()].map(({ variable }) => variable));
+    const text = `${name} reads ${variables} only at its first start, so its database keeps the values that it has had`;
+    return [{ service: name, text }];
+  }
+  const earlier = accountOf(tx, server);
+  const user = earlier.get('POSTGRES_USER')?.value ?? 'postgres';
+  const defaults: Readonly<Record<string, string>> = { POSTGRES_USER: user, POSTGRES_DB: user };
+  const changed = [...account].filter(([key, { value }]) => value !== (earlier.get(key)?.value ?? defaults[key]));
+  if (changed.length === 0 || !hasDatabase(tx, server)) return [];
+  return changed.map(([, { variable }]) => problemWith(name, accountLoss(server, next, variable)));
+}
+
+/** The values of a server's account, by keys that stay if a value moves into a secret or gets MariaDB's name. */
+function accountOf(tx: ReadTransaction, { spec }: Service): ReadonlyMap<string, { variable: string; value: string }> {
+  const entries = [...firstStartVariablesOf(spec)].flatMap(([variable, given]) => {
+    const value = (variable.endsWith('_FILE') && textIn(tx.get('secret', given)?.spec?.data)) || given;
+    const key = variable.replace(/_FILE$/, '').replace(/^MARIADB/, 'MYSQL');
+    // `lostPasswords` names an empty one.
+    return ACCOUNT.test(variable) && value !== '' ? [[key, { variable, value }] as const] : [];
   });
+  return new Map(entries);
+}
+
+function accountLoss(server: Service, next: Service, variable: string): DataLoss {
+  const name = nameOf(next);
+  const remedyCommand = setPasswordCommand(server, variable);
+  const text = `${name} reads ${variable} only at its first start, so its database would not take the new value`;
+  const remedy =
+    remedyCommand === ''
+      ? "keep the old value, or first make this change with the database's own client"
+      : 'keep the old value, or first set the new one in the running database';
+  return { ...lossOfKind(DataLoss_Kind.SETTING, `${name}.${variable}`, text, remedy), remedyCommand };
+}
+
+/** A server that has never started, as for want of a password, has no database yet, so its variables may still change. */
+function hasDatabase(tx: ReadTransaction, server: Service): boolean {
+  return Boolean(dataRecord(tx, servedFiles(server.spec)?.source ?? '')?.database) || !hasNeverRun(tx, server);
 }
 
 /**
- * Warns if an update or rollback changes a password in a service, but not in the stack's stored variables or in `.env`.
- * The next deployment takes the password from there, and would undo the change.
+ * Whether the service is a database server whose password must match that of its clients after this change. After the
+ * change of a single service, the next update of the same `docker stack deploy` may bring the other side along. That
+ * does not help a server that keeps the account of its first start.
  */
-export function unsavedPasswords(change: Change): readonly Problem[] {
-  const { kind, stack, tx } = change;
-  if (kind === 'deployment' || stack === undefined) return [];
-  const changed = writtenServices(change).flatMap((written) =>
-    changedPasswords(written).map((password) => ({ ...password, service: written.name })),
-  );
-  const stored = changed.length === 0 ? [] : storedVariables(tx, stack);
-  const unsaved = changed.filter(({ after }) => !stored.some(({ value }) => value === after));
-  const service = unsaved[0]?.service;
-  if (service === undefined) return [];
-  const subject = `this ${kind} changes the password in ${listOf([...new Set(unsaved.map(({ variable }) => variable))])}`;
-  const outdated = stored.filter(({ value }) => unsaved.some(({ before }) => before === value)).map(({ name }) => name);
-  if (outdated.length > 0) {
-    const set = commandLine(argv`swarmctl stack env set ${stack} ${outdated[0] ?? ''}`);
-    const text = `${subject}, but not the stored ${listOf(outdated)}, so the next deployment undoes that: run ${set}`;
-    return [{ service, text }];
-  }
-  // Only rollbacks get the warning about files. An update may come from `docker stack deploy`, which has just read
-  // them.
-  if (!isRollback(kind)) return [];
-  return [{ service, text: `${subject}, but not your files, such as .env, nor the password that a database expects` }];
+function isSeenWithClients({ kind }: Change, { spec }: Service, getsNewAccount: boolean): boolean {
+  const readsOnce = firstStartVariablesOf(spec).size > 0;
+  if (kind === 'update' || kind === 'rollback') return readsOnce && !getsNewAccount;
+  const container = containerOfSpec(spec?.task);
+  return readsOnce || (container !== undefined && programOf(container).serves !== undefined);
 }
 
-function changedPasswords({ old, next }: WrittenService): readonly ChangedPassword[] {
-  const passwords = passwordsOf(next.spec);
-  return [...passwordsOf(old?.spec)].flatMap(([variable, before]) => {
-    const after = passwords.get(variable);
-    return after === undefined || after === before ? [] : { variable, before, after };
+/** The passwords that a client has shared with a server, and shares no longer, although it logs in as before. */
+function splitPasswords(server: WrittenService, client: WrittenService): readonly Problem[] {
+  if (client === server || loginOf(client.old) !== loginOf(client.next)) return [];
+  const [served, used] = [passwordsOf(server.next.spec), passwordsOf(client.next.spec)];
+  return [...passwordsOf(client.old?.spec)].flatMap(([variable, password]) => {
+    const successors = [...passwordsOf(server.old?.spec)].flatMap(([name, earlier]) =>
+      earlier === password ? (served.get(name) ?? []) : [],
+    );
+    const now = used.get(variable);
+    if (!isOfClient(variable) || now === undefined || successors.length === 0 || successors.includes(now)) return [];
+    const text = `${client.name} would have another password in ${variable} than ${server.name}, which would lock it out`;
+    const loss = lossOfKind(DataLoss_Kind.SETTING, `${client.name}.${variable}`, text, 'change both together');
+    return problemWith(client.name, loss);
   });
 }
 
-function hasPassword({ spec }: Service, password: string): boolean {
-  return [...passwordsOf(spec).values()].includes(password);
+/** A client's variables for its databases, without the passwords. They change with the server or the user. */
+function loginOf(service: Service | undefined): string {
+  const passwords = passwordsOf(service?.spec);
+  const variables = (containerOfSpec(service?.spec?.task)?.env ?? []).map((entry) => cutAt(entry, '='));
+  return variables
+    .filter(([name, value]) => isOfClient(name) && passwords.get(name) !== value && !name.endsWith('_FILE'))
+    .map(([name, value = '']) => `${name}=${value.replace(/:[^:/@]*@|password=[^\s;&]*/i, '')}`)
+    .sort()
+    .join();
+}
+
+function isOfClient(variable: string): boolean {
+  return isForDatabase(variable) || /REDIS|VALKEY/i.test(variable);
 }
 
 /** Whether the service will start tasks again by itself. A plain job runs only when it is deployed. */
 function runsAgain(service: Service): boolean {
   return isDeclared(service) && (!isJob(service) || isCronJob(service));
+}
+
+/** A secret's data as the images read them, without the line ends at their end. */
+function textIn(data: Uint8Array | undefined): string {
+  return new TextDecoder().decode(data).replace(/\n+$/, '');
 }
