@@ -9,9 +9,11 @@ import {
   FileConflictSchema,
   type ConflictChoice,
   type FileConflict,
+  type ListedFile,
 } from '../../api/index.js';
 import { Code, SwarmError } from '../../base/index.js';
 import { isBelowRoot, SENT_BYTES_MAX, type SentFile } from '../../features/data/model/sent-files.js';
+import { wouldReplace } from '../../features/folders/model/merge.js';
 import { OpenFolder, overwrite, unlessMissing, type Owner } from './open-folder.js';
 import { SentList } from './sent-list.js';
 
@@ -32,7 +34,19 @@ export async function conflictsIn(directory: string, choice: ConflictChoice, now
   await using versions = await KeptVersions.of(root, nowMs);
   if (choice.id !== '') await versions.resolve(choice);
   const all = versions.all().sort((a, b) => Number(b.isSettled) - Number(a.isSettled) || a.atMs - b.atMs);
-  return all.slice(-LISTED_MAX);
+  return [...all, ...(await foreseenIn(root, choice.planned))].slice(-LISTED_MAX);
+}
+
+async function foreseenIn(root: OpenFolder, planned: readonly ListedFile[]): Promise<FileConflict[]> {
+  if (planned.length === 0) return [];
+  const list = await SentList.of(root);
+  const conflicts: FileConflict[] = [];
+  for (const { path, digest } of planned.filter((file) => isBelowRoot(file.path))) {
+    const known = list.get(path);
+    const live = await root.inParentOf(path, (parent, name) => parent.digestOf(name));
+    if (known !== undefined && wouldReplace(known, digest, live)) conflicts.push(create(FileConflictSchema, { path }));
+  }
+  return conflicts;
 }
 
 /** The versions of files that are not in use after a conflict. Each has the name of its id, beside a record. */

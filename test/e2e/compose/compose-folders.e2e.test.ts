@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { runFolders } from '../../scenarios/folders/scenario.js';
 import { homeWith } from '../../support/compose-comparison/project.js';
 import { runCommand, words } from '../../support/engines/docker-cli.js';
@@ -126,7 +127,8 @@ requires({ ...NEEDED, earlierRelease: true })('the folders of a Compose project'
     );
     const onManager = await shop('2');
     await writeFile(`${onManager}/site/seed`, 'other');
-    expect(await run(onManager, 'swarmctl stack deploy shop --yes')).toMatch(
+    const ids = printedIds(await run(onManager, 'swarmctl stack deploy shop --yes', 1));
+    expect(await run(onManager, `swarmctl stack deploy shop --yes --lose ${ids}`)).toMatch(
       /site\/seed: not sent[^]*warning: .\/app.ini was replaced[^]*is deployed/,
     );
     expect(await inTask('shop_app', reading)).toBe('2sent+seed++2kept\npage\nseed\nuploads\n999\n');

@@ -68,6 +68,23 @@ describe('a deployment', NEEDS_OTHER_USERS, () => {
     expect(await conflicts()).toMatch(/.\/db.json +the service's version +settled/);
   });
 
+  it('that would replace what a service has written is refused, until the project has that or names it', async () => {
+    await stage.deploy(project('conf', { 'conf/a': '1' }));
+    await stage.write('conf/a', 'live');
+    await stage.deploy(project('conf', { 'conf/a': '1', 'conf/b': '1' }));
+    const refusal = /\.\/conf\/a was changed by a service[^]*--lose \.\/conf\/a@/;
+    await expect(stage.deploy(project('conf', { 'conf/a': '2' }))).rejects.toThrow(refusal);
+    await stage.deploy(project('conf', { 'conf/a': 'live' }));
+    await expect(stage.rollBack(1)).rejects.toThrow(refusal);
+    expect(await live()).toEqual({ 'conf/a': 'live' });
+    expect(await stage.rollBack(1, ['--lose', 'PRINTED'])).toContain('./conf/a was replaced');
+  });
+
+  it.each(['certs:ro', 'app.ini'])('is refused if neither the checkout nor the stack has %s', async (mount) => {
+    await expect(stage.deploy(project(mount, {}))).rejects.toThrow('would get an empty folder');
+    await stage.deploy(project('uploads conf.d', {}));
+  });
+
   it('does not take data for a setting because git begins to track it, but for send: always', async () => {
     await stage.deploy(project('data', {}, { 'data/rows': '1' }));
     await stage.write('data/rows', 'live');

@@ -38,7 +38,11 @@ export class Judge {
     this.live = live;
   }
 
-  deployed(project: Project, printed: string, live: Files, isRollback: boolean): void {
+  /** @param ids of the losses that the request has named. */
+  deployed(project: Project, printed: string, live: Files, isRollback: boolean, ids: readonly string[]): void {
+    const replaced = [...this.#written].flatMap(([path, content]) => (live.get(path) === content ? [] : `./${path}`));
+    const named = ids.map((id) => id.replace(/@.*/, ''));
+    assert.deepEqual(named.sort(), replaced.sort(), 'the request has not named exactly the files that it has replaced');
     const committed = new Map([...project.files].filter(([path]) => project.tracked.has(path)));
     const warningOf = (path: string, words: string): string | undefined =>
       printed.split('\n').findLast((line) => line.startsWith(`warning: ./${path} ${words}`));

@@ -93,8 +93,8 @@ export class MemoryStage implements Stage, Disposable {
     return await this.#change(['deploy', '-f', path, '--replace-running', ...flags]);
   }
 
-  rollBack(revision: number): Promise<string> {
-    return this.#change(['rollback', '--to', String(revision)]);
+  rollBack(revision: number, flags: readonly string[] = []): Promise<string> {
+    return this.#change(['rollback', '--to', String(revision), ...flags]);
   }
 
   async swarmctl(args: readonly string[]): Promise<string> {

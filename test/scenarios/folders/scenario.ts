@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 
-import { randomInt } from '../../../src/base/index.js';
+import { errorText, randomInt } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { SeededRandom } from '../../../src/sim/index.js';
+import { parseLossIds } from '../../../src/specs/losses.js';
 import { runSeed, type Note } from '../harness/seed-run.test-helper.js';
 import { Judge, type Offer } from './judge.js';
 import type { Project, Stage } from './stage.js';
@@ -124,7 +126,7 @@ class Team {
     const flags = this.#pick([[], [], ['--profile', 'tools']]);
     this.#hasTool ||= flags.length > 0;
     if (flags.length > 0) this.note?.('  with the profile');
-    await this.#judged(project, await this.stage.deploy(project, flags), false);
+    await this.#judged(project, (lose) => this.stage.deploy(project, [...flags, ...lose]), false);
   }
 
   async #rollBack(): Promise<void> {
@@ -132,15 +134,22 @@ class Team {
     if (earlier.length === 0) return;
     const [revision, project] = this.#pick(earlier);
     this.note?.(`  to revision ${revision}`);
-    await this.#judged(project, await this.stage.rollBack(revision), true);
+    await this.#judged(project, (lose) => this.stage.rollBack(revision, lose), true);
   }
 
-  async #judged(project: Project, printed: string, isRollback: boolean): Promise<void> {
+  /** The user accepts each loss that refuses the change. */
+  async #judged(project: Project, change: (lose: string[]) => Promise<string>, isRollback: boolean): Promise<void> {
+    let ids = '';
+    const printed = await change([]).catch(async (error: unknown) => {
+      ids = printedIds(errorText(error)) ?? assert.fail(errorText(error));
+      this.#judge.stayed(await this.stage.read());
+      return change(['--lose', ids]);
+    });
     const revision = await this.stage.revision();
     this.#revisions.set(revision, project);
     for (const line of [`revision ${revision}`, ...(printed.match(/^( {2}[-+~]|warning:) \.\/[^,\n]*/gm) ?? [])])
       this.note?.(`  ${line.trim()}`);
-    this.#judge.deployed(project, printed, await this.stage.read(), isRollback);
+    this.#judge.deployed(project, printed, await this.stage.read(), isRollback, parseLossIds(ids));
   }
 
   async #unchanged(step: Promise<void>): Promise<void> {

@@ -20,7 +20,7 @@ export interface Stage {
   readonly stack: string;
   /** Through a context, from a fresh directory. These three return all that was printed. */
   deploy(project: Project, flags?: readonly string[]): Promise<string>;
-  rollBack(revision: number): Promise<string>;
+  rollBack(revision: number, flags?: readonly string[]): Promise<string>;
   swarmctl(args: readonly string[]): Promise<string>;
   revision(): Promise<number>;
   /** Kills the task of a service. */

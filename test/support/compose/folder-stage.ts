@@ -45,8 +45,8 @@ export class EngineStage implements Stage {
     return run(directory, [this.command, 'stack deploy', this.stack, '--yes', ...flags].join(' '));
   }
 
-  rollBack(revision: number): Promise<string> {
-    return this.swarmctl(words(`stack rollback ${this.stack} --to ${revision} --yes`));
+  rollBack(revision: number, flags: readonly string[] = []): Promise<string> {
+    return this.swarmctl([...words(`stack rollback ${this.stack} --to ${revision} --yes`), ...flags]);
   }
 
   swarmctl(args: readonly string[]): Promise<string> {

@@ -4,15 +4,10 @@ import { printable, refusal } from '../../../base/index.js';
 import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { rollbackChangesText } from '../../../client/text/rollback-plan.js';
 import { submitNotes } from '../../../client/text/submit-notes.js';
-import {
-  awaitRollbackPlan,
-  followingRecord,
-  submitRollback,
-  type PlannedRollback,
-} from '../../../features/deployments/client/index.js';
+import { awaitRollbackPlan, followingRecord, submitRollback } from '../../../features/deployments/client/index.js';
+import type { RollbackWithFiles } from '../../../features/deployments/client/roll-back.js';
 import { newOrder, type OrderDeps } from '../../../features/deployments/client/submit.js';
 import { serviceChanges } from '../../../features/deployments/manager/index.js';
-import { rollbackChanges } from '../../../features/folders/client/sent-files.js';
 import { fileChangeLines } from '../../../features/folders/model/changes.js';
 import { confirm } from '../confirm.js';
 import { nameLosses, tellLossIds, type ConsentFlags } from '../losses.js';
@@ -43,7 +38,7 @@ export async function rollBack(
     return tellLossIds(session, planned.losses);
   }
   let asks = false;
-  const agree = async (planned: PlannedRollback): Promise<readonly string[]> => {
+  const agree = async (planned: RollbackWithFiles): Promise<readonly string[]> => {
     await show(session, planned, flags);
     const lose = await nameLosses(session, planned.losses, flags);
     asks ||= planned.risks.length > 0 && flags.yes !== true && session.terminal.isInputTyped;
@@ -56,7 +51,7 @@ export async function rollBack(
 }
 
 /** Throws if the leader would refuse it. */
-async function show(session: Session, plan: PlannedRollback, flags: RollbackFlags): Promise<void> {
+async function show(session: Session, plan: RollbackWithFiles, flags: RollbackFlags): Promise<void> {
   const { report } = session;
   const { stack, target, changes, obstacle, losses } = plan;
   const risks = plan.risks.filter((risk) => !losses.some(({ text }) => text === risk));
@@ -67,8 +62,7 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   if (obstacle !== '') throw refusal(`nothing was changed: ${obstacle}`);
   for (const service of stoppedExcept(stack.services, changes.kept))
     await report.print(`${nameOf(service)}: is stopped, and starts again`);
-  for (const line of fileChangeLines(await rollbackChanges(session, stack, target.number)))
-    await report.print(printable(line));
+  for (const line of fileChangeLines(plan.files)) await report.print(printable(line));
   for (const line of earlierDataLines(stack.deployments, target.number, session.command)) await report.note(line);
   const warnings = risks.map((text) => ({
     name: stack.services.map(nameOf).find((name) => text.startsWith(`${name} `)) ?? stack.name,
@@ -78,7 +72,7 @@ async function show(session: Session, plan: PlannedRollback, flags: RollbackFlag
   await report.warnOfLosses(losses);
 }
 
-function summaryOf({ stack, target, changes }: PlannedRollback, { prune }: RollbackFlags): string {
+function summaryOf({ stack, target, changes }: RollbackWithFiles, { prune }: RollbackFlags): string {
   const row = (service: Service, action: string, why: string) => ({
     name: shortName(stack.name, nameOf(service)),
     action,

@@ -16,7 +16,7 @@ import {
   type StackPlan,
   type StackVariable,
 } from '../../../api/index.js';
-import { listOf, refusal } from '../../../base/index.js';
+import { isWithin, listOf, refusal } from '../../../base/index.js';
 import { lossIds, withLossId } from '../../../specs/losses.js';
 import { directoryMounts } from '../../data/model/index.js';
 import {
@@ -30,6 +30,8 @@ import {
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
 import { lossesOfPlan } from '../../deployments/manager/index.js';
+import { replacedSettingLosses } from '../../folders/client/conflicts.js';
+import type { PlannedSettings } from '../../folders/model/changes.js';
 import { readPreview } from '../../previews/client/previews.js';
 import { checkPreviewFlag } from '../../previews/model/renewal.js';
 import type { BuiltImages } from '../model/builds.js';
@@ -37,6 +39,7 @@ import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { lossesOfEmptyMembers } from '../model/empty-members.js';
 import { containersOfStack } from '../model/folder-roots.js';
+import { sendingOf } from '../model/folder-settings.js';
 import { describeProject } from '../model/found-projects.js';
 import { discardLosses, largeFilesObstacle, leftBehindNotices, type LargeFiles } from '../model/left-behind.js';
 import { hostPathsOf } from '../model/mounts.js';
@@ -328,6 +331,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const variables = await variableUses(deps, translated);
   const unset = await unsetVariableLosses(deps, variables.uses, deployTarget);
   const edited = await editedVariableLosses(deps, translated.opened.overridden, variables.uses);
+  const replaced = await replacedSettingLosses(connection, stack, editedSettings(translated));
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -354,7 +358,7 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const left = [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)];
   const identified = (loss: DataLoss): DataLoss => withLossId(loss, planned.plan.basis);
   // A preview is made to be thrown away.
-  steps = withLosses(steps, deps.isPreview ? left : left.map(identified));
+  steps = withLosses(steps, deps.isPreview ? left : [...left, ...replaced].map(identified));
   steps = withLosses(steps, [...unset.losses, ...edited.losses].map(identified));
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
@@ -422,8 +426,25 @@ function withLosses(steps: PlannedStep[], found: readonly DataLoss[]): PlannedSt
   return steps.map((step) => (step === last ? { ...step, losses: [...step.losses, ...added] } : step));
 }
 
-function viewOf({ project, spared, flags, folders, opened, file }: TranslatedProject): PlanView {
-  const named = namedServicesOf(opened.project).filter(({ name }) => name in file.services);
-  const files = folders.checkout.changes(flags.services?.length ? named.flatMap(hostPathsOf) : undefined);
+function viewOf(translated: TranslatedProject): PlanView {
+  const { project, spared, flags, folders } = translated;
+  const files = folders.checkout.changes(namedRoots(translated));
   return { showValues: flags.showValues, spared, adapt: projectSteps(project), files };
+}
+
+/** With `send: always`, the user has chosen the project's version for good. */
+function editedSettings(translated: TranslatedProject): readonly PlannedSettings[] {
+  const { checkout, settings } = translated.folders;
+  const roots = namedRoots(translated);
+  return checkout.editedSettings(
+    (source) => sendingOf(source, settings) !== 'always' && (roots?.some((root) => isWithin(source, root)) ?? true),
+  );
+}
+
+/** The paths that the named services mount. Undefined if the deployment changes all services. */
+function namedRoots({ flags, opened, file }: TranslatedProject): readonly string[] | undefined {
+  if (!flags.services?.length) return undefined;
+  return namedServicesOf(opened.project)
+    .filter(({ name }) => name in file.services)
+    .flatMap(hostPathsOf);
 }

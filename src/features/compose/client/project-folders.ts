@@ -17,7 +17,7 @@ import { openCheckout } from './checkout.js';
 import type { ProjectDeps } from './compose-cli.js';
 
 /** The project after its folders have become volumes, with the checkout from which their files come. */
-export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths'> {
+export interface ProjectFolders extends WithFolders, Pick<FolderFacts, 'relativePaths' | 'settings'> {
   readonly checkout: Checkout;
 }
 
@@ -49,7 +49,7 @@ export async function readFolders(
   const volumes = formerFolderVolumes(folderPaths, deployTarget);
   const formerCopies = volumes.length === 0 ? [] : (await listCopies(connection, { volumes }))?.copies;
   const folders = withFolders(project, { ...facts, checkout, engine, mayBindFolders, formerCopies }, remarks);
-  return { ...folders, relativePaths, checkout };
+  return { ...folders, relativePaths, settings: facts.settings, checkout };
 }
 
 /**

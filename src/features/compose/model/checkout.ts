@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
 import type { ListedFile, SentFolder } from '../../../api/index.js';
 import { compareTexts, isWithin } from '../../../base/index.js';
-import { digestOfContent } from '../../data/model/sent-files.js';
-import type { FileChange } from '../../folders/model/changes.js';
+import { digestOfContent, isText, listedFile } from '../../data/model/sent-files.js';
+import type { FileChange, PlannedSettings } from '../../folders/model/changes.js';
 import { projectPath } from '../../folders/model/folder-names.js';
 import { pathsDownTo } from '../../folders/model/merge.js';
 import { settingText, type ProjectLocation } from './folder-settings.js';
@@ -163,6 +163,26 @@ export class Checkout {
       return isMounted ? { path: projectPath(source, this.where), action: 'remove' } : [];
     });
     return [...written, ...removed];
+  }
+
+  /**
+   * The tracked texts that this deployment changes in the volumes of writable folders, with their new digests.
+   * @param isMeant whether the file at an absolute path counts.
+   */
+  editedSettings(isMeant: (source: string) => boolean): readonly PlannedSettings[] {
+    return this.before.earlier.flatMap(({ source: root, isReadOnly, folder, files }) => {
+      if (isReadOnly || folder === undefined) return [];
+      const settings = [...this.#sent].flatMap(([source, file]) => {
+        if (!isWithin(source, root) || file.isData || file.kind !== 'file' || !isMeant(source)) return [];
+        const path = posix.relative(root, source);
+        if (file.size === 0 || hasContentOf(file, files.get(path)) || !this.isTracked(root, path)) return [];
+        const content = file.read();
+        return isText(content)
+          ? listedFile({ kind: 'file', mode: file.mode, path: path || posix.basename(root), content })
+          : [];
+      });
+      return { volume: folder.volume, settings };
+    });
   }
 
   noteKeptFiles(remarks: Remarks): void {

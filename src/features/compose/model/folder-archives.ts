@@ -21,6 +21,9 @@ import { emptyEntry, type LocalFile } from './project-disk.js';
 import type { Payload, PayloadUse } from './project.js';
 import type { Remarks } from './remarks.js';
 
+/** A missing path with such a name was meant to be a file. Any other writable one is a folder that the services fill. */
+const FILE_NAME = /\.(conf|cfg|cnf|ini|json|ya?ml|toml|xml|env|properties|db|sqlite3?|pem|crt|key|txt|php|sql|sh)$/;
+
 /** The size of one part of an archive. Each part becomes a secret, which must be under 500 KiB. */
 const PART_BYTES = 480 * 2 ** 10;
 
@@ -65,11 +68,11 @@ export class FolderArchives {
   sent(root: SentRoot, isOnNode: boolean): readonly PayloadUse[] {
     const contents = new FolderContents(root, this.facts);
     const isMissing = !this.facts.checkout.exists(root.source) && root.inner.length === 0;
-    if (isMissing && root.kind === 'copy') {
-      const text = 'neither this checkout nor the stack has it, so the services may get an empty folder';
-      const remedy = 'if they need it, deploy once from a checkout that has it';
-      if (contents.last !== undefined || !root.isKnown)
-        this.remarks.note('missing-files', writtenPath(root.path), text, { remedy });
+    const mustHaveFiles = root.kind === 'copy' || FILE_NAME.test(root.source);
+    if (isMissing && mustHaveFiles && !root.isKnown && !isOnNode) {
+      const text = 'neither this checkout nor the stack has it, so the services would get an empty folder';
+      const remedy = 'correct the path, or deploy once from a checkout that has it; if it may be empty, create it';
+      this.remarks.refuse(writtenPath(root.path), `${text}: ${remedy}`);
     }
     if (isMissing && !contents.last?.archiveId) return this.kept(root);
     return [...(root.kind === 'copy' ? [] : this.#seed(contents, isOnNode)), ...this.#settings(contents)];

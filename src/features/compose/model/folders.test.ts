@@ -155,12 +155,8 @@ describe('through a context', () => {
       db: ['folder.data db /db'],
       app: ['folder.data /data', 'folder.data www /www', 'file.a.ini a.ini /a', 'copy.no /no'],
     });
-    const [missing, ...others] = notes.split('\n');
-    expect(others.join('\n')).toMatch(
-      /^[^\n]*will live in the swarm[^\n]*swarmctl task cp shop_db.1:\/db FOLDER[^\n]*$/,
-    );
-    expect(missing).toContain('./no: neither this checkout nor the stack has it');
-    expect(obstacles).toBe('');
+    expect(notes).toMatch(/^[^\n]*will live in the swarm[^\n]*swarmctl task cp shop_db.1:\/db FOLDER[^\n]*$/);
+    expect(obstacles).toMatch(/^\.\/no: neither this checkout nor the stack has it[^\n]*$/);
   });
 
   it('says that a folder outside the project is not shared with other projects', () => {

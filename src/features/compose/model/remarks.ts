@@ -29,7 +29,6 @@ export type NoteKind =
   | 'lost-home'
   | 'memory-reservation'
   | 'misread-file'
-  | 'missing-files'
   | 'network-setting'
   | 'node-files'
   | 'one-address'

@@ -1,21 +1,38 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
-import { checkLossesNamed } from '../../../specs/losses.js';
+import { checkLossesNamed, withLossId } from '../../../specs/losses.js';
 import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
+import { rollbackFiles } from '../../folders/client/sent-files.js';
+import type { FileChange } from '../../folders/model/changes.js';
 import { planRollback, type PlannedRollback, type RollbackRequest } from './plan-rollback.js';
 import { PlanOutdated, reportingLoss, untilPlanHolds, withOption, type SubmitEvent } from './submit.js';
 
 interface RollbackSubmission extends RollbackRequest {
   readonly order: DeploymentOrder;
   /** Throws unless the user agrees to the plan. Returns the ids of the losses that the user has named. */
-  readonly agree: (planned: PlannedRollback) => Promise<readonly string[]>;
+  readonly agree: (planned: RollbackWithFiles) => Promise<readonly string[]>;
+}
+
+/** A plan with what the rollback does to the files of the project's folders. */
+export interface RollbackWithFiles extends PlannedRollback {
+  readonly files: readonly FileChange[];
 }
 
 /**
  * Calls `planRollback` with retries while there is no leader, and with a timeout that is long enough for a large stack.
+ * It adds the losses for which nodes must be asked.
  */
-export function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<PlannedRollback> {
+export async function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<RollbackWithFiles> {
   const { control, deployments } = connection;
-  return withRetries(connection, () => planRollback({ control, deployments, call: longCall(connection) }, request));
+  const access = { control, deployments };
+  const planned = await withRetries(connection, () => planRollback({ ...access, call: longCall(connection) }, request));
+  if (planned.obstacle !== '') return { ...planned, files: [] };
+  const { files, losses } = await rollbackFiles(connection, planned.stack, planned.target.number);
+  return {
+    ...planned,
+    files,
+    risks: [...planned.risks, ...losses.map(({ text }) => text)],
+    losses: [...planned.losses, ...losses.map((loss) => withLossId(loss, planned.basis))],
+  };
 }
 
 /**

@@ -1,9 +1,10 @@
-import type { ListedFile, SentFolder, Service } from '../../../api/index.js';
+import type { DataLoss, ListedFile, SentFolder, Service } from '../../../api/index.js';
 import { pathOfSent } from '../model/folder-names.js';
 import { longCall, withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 import type { FileChange } from '../model/changes.js';
 import { byFolder } from '../model/records.js';
+import { replacedSettingLosses } from './conflicts.js';
 
 /** The files that were last sent to the volumes of a stack, or those of one of its revisions. */
 export function listSentFiles(connection: Connection, stack: string, revision = 0): Promise<readonly SentFolder[]> {
@@ -34,27 +35,40 @@ export async function readSentFiles(
   return new Map(chosen.map(([, file]) => [file, all.subarray(end, (end += file.size))]));
 }
 
-/** What a rollback does to the files in the stack's volumes. Empty under a stock leader, which cannot tell. */
-export async function rollbackChanges(
+/**
+ * What a rollback does to the files in the stack's volumes, and the services' versions that it would replace. Both are
+ * empty under a stock leader, which cannot tell.
+ */
+export async function rollbackFiles(
   connection: Connection,
   { name: stack, services }: { readonly name: string; readonly services: readonly Service[] },
   revision: number,
-): Promise<readonly FileChange[]> {
-  if (byFolder(services).size === 0) return [];
-  const current = (await listSentFiles(connection, stack).catch(unlessUnknown)) ?? [];
+): Promise<{ readonly files: readonly FileChange[]; readonly losses: readonly DataLoss[] }> {
+  const current =
+    byFolder(services).size === 0 ? [] : ((await listSentFiles(connection, stack).catch(unlessUnknown)) ?? []);
   const earlier = current.length === 0 ? [] : await listSentFiles(connection, stack, revision);
   const filesOf = (folder: SentFolder | undefined) =>
     new Map(folder?.settings.flatMap((file) => (file.kind === 'folder' ? [] : [[file.path, file]])));
-  return earlier
+  const folders = earlier
     .filter(({ archiveId }) => archiveId !== '')
-    .flatMap((folder) => {
-      const now = filesOf(current.find(({ volume }) => volume === folder.volume));
-      const then = filesOf(folder);
-      return [...new Set([...now.keys(), ...then.keys()])].flatMap((path) => {
-        const action = actionBetween(now.get(path), then.get(path));
-        return action === undefined ? [] : { path: pathOfSent(stack, folder.volume, path, folder.isFile), action };
-      });
-    });
+    .map((folder) => ({
+      folder,
+      restored: filesOf(folder),
+      now: filesOf(current.find(({ volume }) => volume === folder.volume)),
+    }));
+  const files = folders.flatMap(({ folder, now, restored }) =>
+    [...new Set([...now.keys(), ...restored.keys()])].flatMap((path) => {
+      const action = actionBetween(now.get(path), restored.get(path));
+      return action === undefined ? [] : { path: pathOfSent(stack, folder.volume, path, folder.isFile), action };
+    }),
+  );
+  const planned = folders.map(({ folder, now, restored }) => ({
+    volume: folder.volume,
+    settings: [...restored.values()].filter(
+      ({ path, digest, size, isTracked }) => isTracked === true && size > 0 && digest !== now.get(path)?.digest,
+    ),
+  }));
+  return { files, losses: await replacedSettingLosses(connection, stack, planned) };
 }
 
 function actionBetween(from: ListedFile | undefined, to: ListedFile | undefined): FileChange['action'] | undefined {

@@ -7,6 +7,7 @@ import {
   nameOf,
   NodeStatus_State,
   type FolderConflicts,
+  type ListConflictsRequest,
   type ResolveConflictRequest,
   type Service,
 } from '../../../api/index.js';
@@ -24,11 +25,17 @@ const ANSWER_MS = 10_000;
 
 type Deps = Pick<DataDeps, 'store' | 'clock' | 'tunnels'>;
 
-export function listConflicts(stack: string, deps: Deps, signal: AbortSignal): Promise<FolderConflicts[]> {
+export function listConflicts(
+  { stack, planned }: ListConflictsRequest,
+  deps: Deps,
+  signal: AbortSignal,
+): Promise<FolderConflicts[]> {
+  const settings = new Map(planned.map((folder) => [folder.volume, folder.settings]));
   const ask = async (folder: FolderConflicts): Promise<FolderConflicts> => {
+    const value = { planned: settings.get(folder.volume) ?? [] };
     try {
       const { conflicts } = await within(deps.clock, ANSWER_MS, signal, (limited) =>
-        new RemoteVolume(folder.volume, folder.nodeId, deps, limited).ask({ case: 'conflicts', value: {} }),
+        new RemoteVolume(folder.volume, folder.nodeId, deps, limited).ask({ case: 'conflicts', value }),
       );
       return { ...folder, conflicts };
     } catch (error) {
@@ -36,7 +43,8 @@ export function listConflicts(stack: string, deps: Deps, signal: AbortSignal): P
       return { ...folder, error: errorText(error) };
     }
   };
-  return Promise.all(deps.store.view((tx) => foldersToAsk(tx, stack)).map(ask));
+  const folders = deps.store.view((tx) => foldersToAsk(tx, stack));
+  return Promise.all(folders.filter(({ volume }) => planned.length === 0 || settings.has(volume)).map(ask));
 }
 
 /** The request names a service that may write to the volume, so that the user's right to that service is enough. */

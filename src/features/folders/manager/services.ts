@@ -25,7 +25,7 @@ export function folderServices(
     bindService(Folders, {
       listSentFiles: (request, { signal }) => listing.list(request, signal),
       readSentFiles: (request) => listing.read(request),
-      listConflicts: async ({ stack }, { signal }) => ({ folders: await listConflicts(stack, deps, signal) }),
+      listConflicts: async (request, { signal }) => ({ folders: await listConflicts(request, deps, signal) }),
       resolveConflict: async (request, { signal }) => {
         await resolveConflict(request, deps, signal);
         return {};

@@ -1,3 +1,4 @@
+import type { SentFolder } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
 
 /** The most paths that are listed for each action. The rest are only counted. */
@@ -10,6 +11,9 @@ export interface FileChange {
   /** `fill`: it is data, and is sent once into a new volume. */
   readonly action: 'add' | 'change' | 'remove' | 'fill';
 }
+
+/** The tracked settings of a volume that are about to get these digests. */
+export type PlannedSettings = Pick<SentFolder, 'volume' | 'settings'>;
 
 const ACTIONS = [
   { action: 'add', sign: '+', remark: '' },

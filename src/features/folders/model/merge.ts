@@ -52,12 +52,20 @@ export function mergeFile(
  * and the service for data.
  */
 function actionFor(known: KnownFile, file: SentFile, sent: string, live: string | undefined): MergeAction {
-  const isEdited = known.sent !== sent;
-  if (live === undefined) return isEdited || known.isUnsent === true ? 'write' : 'none';
+  if (live === undefined) return known.sent !== sent || known.isUnsent === true ? 'write' : 'none';
   if (live === known.written) return live === sent && known.mode === file.mode ? 'none' : 'write';
-  if (live === sent || !isEdited) return 'none';
+  if (!isConflict(known, sent, live)) return 'none';
   const isSetting = file.isTracked === true && known.isData !== true && isText(file.content);
   return file.content.length > 0 && (isSetting || file.isForced === true) ? 'replace' : 'leave';
+}
+
+/** Whether a tracked text with the digest `sent` would replace what a service has written. */
+export function wouldReplace(known: KnownFile, sent: string, live: string | undefined): boolean {
+  return isConflict(known, sent, live) && known.isData !== true;
+}
+
+function isConflict(known: KnownFile, sent: string, live: string | undefined): boolean {
+  return live !== undefined && live !== known.written && live !== sent && known.sent !== sent;
 }
 
 /** Returns a test for a file that this archive lacks: whether the project has deleted it, or has merely not sent it. */
