@@ -295,7 +295,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     automation,
     planning,
     existingVolumes: data.existingVolumes,
-    gate: createLossGate(planning.explain, data),
+    gate: createLossGate(store, planning.explain, data, inventory),
     usage,
     paths,
     ports,

@@ -62,7 +62,7 @@ export interface ControlContext {
 
 /** Refuses the requests that do not name all that they lose. `named` are the ids in the request. */
 export interface LossGate {
-  /** Asks the scheduler, if that is needed, and returns the check to run in the transaction of the change. */
+  /** Asks the scheduler and the nodes, if that is needed, and returns the check to run in the transaction of the change. */
   ofService(
     change: ServiceChange,
     named: readonly string[],

@@ -6,6 +6,7 @@ export type {
   ControlContext,
   GroupView,
   LossGate,
+  ServiceChange,
   ServiceDraft,
   ServiceReview,
 } from './deps.js';

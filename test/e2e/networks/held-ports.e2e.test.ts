@@ -3,6 +3,7 @@ import { symlink, writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 
 import type { Finding } from '../../../src/api/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { busyboxTar } from '../../support/images/busybox-image.js';
 import { runCommand, words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
@@ -98,10 +99,16 @@ requires({ ...MACHINES, newestClients: true })('a port that is in use', () => {
     await deploy({ ports: ['127.0.0.1:83:83', '84:84'] }, '--plan -f', 0);
   });
 
-  it('is taken by the docker command, and the doctor names its holder until that stops', async () => {
+  it('is taken by the docker command only with a label, and the doctor names its holder until that stops', async () => {
     const web = { ...site('taken'), ports: ['80:80'] };
     const admin = { ...site('failing'), ports: [{ mode: 'host', published: 81, target: 80 }] };
-    await run(NEWEST_CLI, `stack deploy --detach=true --resolve-image never -c ${await fileWith({ web, admin })} blog`);
+    const deployFile = async (services: object, code: number) =>
+      run(NEWEST_CLI, `stack deploy --detach=true --resolve-image never -c ${await fileWith(services)} blog`, code);
+    for (const [name, service] of Object.entries({ web, admin })) {
+      const refusal = await deployFile({ [name]: service }, 1);
+      expect(refusal).toContain('of Compose project app holds port');
+      await deployFile({ [name]: { ...service, deploy: { labels: { 'com.swarmkit.lose': printedIds(refusal) } } } }, 0);
+    }
     const reasons = [/^container app-admin-1 .* cannot start there/, /^container app-web-1 .* reach blog_web instead/];
     await eventually(async () => {
       expect((await conflicts()).map(({ why }) => why).sort()).toEqual(

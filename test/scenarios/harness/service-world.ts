@@ -138,7 +138,12 @@ export class ServiceWorld {
       },
       automation,
       plan: (change, signal) => planning.explain.planText(change, signal),
-      gate: createLossGate(planning.explain, { lossesWithNode: (...asked) => data.lossesWithNode(...asked) }),
+      gate: createLossGate(
+        this.store,
+        planning.explain,
+        { lossesWithNode: (...asked) => data.lossesWithNode(...asked) },
+        { list: async () => [] },
+      ),
       raft: { status: () => LONE_LEADER_STATUS, canRemoveMember: () => true },
     });
     const agents = new AgentRequests();

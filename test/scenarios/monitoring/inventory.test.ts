@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest';
 
 import { NEVER } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { Connection } from '../../../src/features/connection.js';
 import { listInventory } from '../../../src/features/inventory/client/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
@@ -33,13 +34,16 @@ it('tells why a node has not answered, and does not wait for one that is down', 
   expect(await run('proxy enable --detach')).toMatchObject({ code: 0, err: expect.stringContaining('(it is down)') });
 });
 
-it("refuses the proxy a worker's port, and every manager names a conflict while it lasts", async () => {
+it("refuses the proxy and a service a worker's port, and every manager names a conflict while it lasts", async () => {
   const { cluster, run, service, findings } = await swarm(3);
   const { executor } = cluster.addWorker();
   executor.plainContainers = [LIVE];
   await cluster.step(5_000);
   expect(await run('proxy enable')).toMatchObject({ code: 1, err: expect.stringContaining('live holds port 80/tcp') });
-  await service('create --name web --image web --ports 80:80 --publish-mode ingress');
+  const create = 'create --name web --image web --ports 80:80 --publish-mode ingress';
+  const refused = await run(`service ${create}`);
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('live holds port 80') });
+  await service(`${create} --lose ${printedIds(refused.err)}`);
   await cluster.step(20_000);
   for (const manager of [...cluster.machines.values()].slice(0, 3)) {
     expect(await findings(manager)).toMatchObject([{ code: 'port-held', subject: 'web' }]);

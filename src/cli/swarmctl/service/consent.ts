@@ -36,6 +36,7 @@ export class Consent {
     const asks = unseen.length > 0 && session.terminal.isInputTyped && flags.yes !== true;
     if (asks) await confirm(session, oneLine(question));
     for (const risk of unseen) this.#accepted.add(risk);
-    return lose;
+    // The leader also refuses for what nodes tell it, which the verdict lacks.
+    return [...new Set([...lose, ...(flags.lose ?? [])])];
   }
 }

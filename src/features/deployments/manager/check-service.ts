@@ -1,4 +1,11 @@
-import { nameOf, stackOf, type PlannedSlot, type Service, type ServiceSpec } from '../../../api/index.js';
+import {
+  nameOf,
+  stackOf,
+  type DataLoss,
+  type PlannedSlot,
+  type Service,
+  type ServiceSpec,
+} from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import { checkLossesNamed, LOSE_LABEL } from '../../../specs/losses.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
@@ -26,11 +33,19 @@ export function checkServiceRequest(tx: ReadTransaction, request: ServiceRequest
   return verdictOf(checkChange(changeOfRequest(tx, request)));
 }
 
-/** Refuses such a request unless it names all that it loses. */
-export function checkServiceLosses(tx: ReadTransaction, request: ServiceRequest, named: readonly string[]): void {
-  if (!mayLose(request)) return;
+/**
+ * Refuses such a request unless it names all that it loses.
+ * @param onNodes the losses for which nodes were asked.
+ */
+export function checkServiceLosses(
+  tx: ReadTransaction,
+  request: ServiceRequest,
+  named: readonly string[],
+  onNodes: readonly DataLoss[],
+): void {
+  const losses = mayLose(request) ? lossesOfChange(changeOfRequest(tx, request)) : [];
   const rollBack = commandLine(argv`swarmctl service rollback ${nameOf(request.after)}`);
-  checkLossesNamed(lossesOfChange(changeOfRequest(tx, request)), named, (ids) =>
+  checkLossesNamed([...losses, ...onNodes], named, (ids) =>
     // The docker command takes no label together with a rollback.
     request.rollback
       ? `run ${rollBack} --lose ${ids}`

@@ -1,5 +1,6 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
 export { basisOf } from './basis.js';
+export { heldPortLosses } from './checks/held-ports.js';
 export { lostMajorities } from './checks/member-changes.js';
 export { lossesOfSecret } from './checks/passwords.js';
 export { checkServiceLosses, checkServiceRequest } from './check-service.js';

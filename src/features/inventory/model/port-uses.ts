@@ -40,7 +40,6 @@ export function newPortUses(specs: readonly ServiceSpec[], swarm: PortSurroundin
   const existing = swarm.services.filter(({ spec }) => hasReplicas(spec));
   const inMesh = new Set(existing.flatMap(({ spec }) => meshPorts(spec?.endpoint?.ports)).map(portText));
   const byName = new Map(existing.map((service) => [nameOf(service), service.spec]));
-  const keyOf = (port: NodePort): string => `${port.address} ${portText(port)}`;
   return specs.filter(hasReplicas).flatMap((spec) => {
     const service = nameOf({ spec });
     const had = new Set(localPorts(byName.get(service)).map(keyOf));
@@ -62,6 +61,13 @@ export function newPortUses(specs: readonly ServiceSpec[], swarm: PortSurroundin
   });
 }
 
+/** Whether a service publishes a port that it has not published with its earlier spec. */
+export function publishesNewPorts(spec: ServiceSpec, earlier: ServiceSpec | undefined): boolean {
+  const keysOf = (one: ServiceSpec | undefined): readonly string[] =>
+    hasReplicas(one) ? [...meshPorts(one?.endpoint?.ports), ...localPorts(one)].map(keyOf) : [];
+  return new Set(keysOf(spec)).difference(new Set(keysOf(earlier))).size > 0;
+}
+
 export function meshPorts(ports: readonly PortConfig[] = []): readonly NodePort[] {
   return ports.flatMap((port) =>
     port.publishMode === PortConfig_PublishMode.INGRESS ? fixed(port, MESH_ADDRESS) : [],
@@ -80,6 +86,10 @@ export function localPorts(spec: ServiceSpec | undefined): readonly NodePort[] {
 
 export function portText({ port, protocol }: NodePort): string {
   return `${port}/${protocol}`;
+}
+
+function keyOf(port: NodePort): string {
+  return `${port.address} ${portText(port)}`;
 }
 
 function fixed(
