@@ -1,7 +1,9 @@
 import {
   create,
   ContainerSpec_PullOptionsSchema,
+  nameOf,
   nameServerWarnings,
+  stackOf,
   UpdateServiceRequest_Rollback,
   serviceNetworks,
   imageOfSpec,
@@ -12,6 +14,8 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../api/index.js';
+import { argv, commandLine } from '../../base/index.js';
+import { lossesOfRemoval } from '../../features/deployments/client/removal-losses.js';
 import { checkServiceChange } from '../../features/deployments/client/service-checks.js';
 import { portWarnings } from '../../features/deployments/client/service-warnings.js';
 import { ownerWarnings } from '../../features/data/model/index.js';
@@ -19,6 +23,7 @@ import { labelWarnings } from '../../features/labels/manager/index.js';
 import { loginLosses, withServerAddress } from '../../features/logins/model/index.js';
 import { orderWarnings } from '../../features/start-order/model/index.js';
 import { askStockManagerWarnings } from '../../features/labels/model/label-losses.js';
+import { checkLossesNamed } from '../../specs/losses.js';
 import { stopWarnings } from '../../specs/stops.js';
 import { sameEndpointSpec } from '../../specs/task-dirty.js';
 import { carryOver, serviceSpecFromJson, serviceToJson } from '../convert/index.js';
@@ -276,7 +281,18 @@ function containerOf(spec: ServiceSpec | undefined): ContainerSpec {
 
 async function removeService(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
   const { control, options } = managerCall(context, request);
-  const service = await resolveService(control, request.params['id'] ?? '', false, options);
+  const given = request.params['id'] ?? '';
+  const service = await resolveService(control, given, false, options);
+  // `docker stack rm` removes a whole group one by one too. It sends full ids, where people type names or short ids.
+  if (given !== service.id || stackOf(service.spec) === undefined) {
+    const remove = commandLine(argv`swarmctl service rm ${nameOf(service)}`);
+    const losses = await lossesOfRemoval({ control, call: options }, [service]);
+    checkLossesNamed(
+      losses,
+      [],
+      (ids) => `run ${remove} --lose ${ids}; to remove the whole group, give that command all its services`,
+    );
+  }
   await control.removeService({ serviceId: service.id }, options);
   return { status: 200 };
 }

@@ -36,6 +36,7 @@ interface StackService {
 }
 
 interface Listed {
+  readonly ID: string;
   readonly Version: { readonly Index: number };
   readonly Spec: {
     readonly Name: string;
@@ -88,10 +89,10 @@ export async function runDocker(api: Api, args: readonly string[], input = ''): 
   const removal = (service: string) => ['DELETE', `/services/${service}`] as const;
   let calls: readonly (readonly [string, string, object?])[];
   if (command === 'service rm') calls = args.slice(2).map(removal);
-  else if (command === 'stack rm') calls = own.map(({ Spec }) => removal(Spec.Name));
+  else if (command === 'stack rm') calls = own.map(({ ID }) => removal(ID));
   else if (command === 'stack deploy') {
     const file = JSON.parse(input) as StackFile;
-    const left = own.map(({ Spec }) => Spec.Name).filter((one) => !(one.slice(name.length + 1) in file.services));
+    const left = own.filter(({ Spec }) => !(Spec.Name.slice(name.length + 1) in file.services)).map(({ ID }) => ID);
     const writes = Object.keys(file.services).map((key) => {
       const old = own.find(({ Spec }) => Spec.Name === `${name}_${key}`);
       const path = old ? `/services/${old.Spec.Name}/update?version=${old.Version.Index}` : '/services/create';

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { imageOfSpec, serviceNameOf, type Task } from '../../../src/api/index.js';
 import { isUp } from '../../../src/manager/orchestrator/task.js';
 import { by } from '../../../src/store/index.js';
+import { request } from '../data/docker.js';
 import { ComposeSwarm } from '../takeovers/swarm.js';
 
 /** @param replicas of each service, by its name. All are members of one group. */
@@ -106,6 +107,15 @@ describe('a group of three', () => {
     expect(runningTasks(swarm)).toHaveLength(3);
     await swarm.succeed('service rm shop_db1');
     await swarm.succeed('service rm shop_db2 shop_db3');
+  });
+
+  it('keeps its majority through docker service rm, but goes as a whole with docker stack rm', async () => {
+    const swarm = await deployed();
+    const remove = (given: string) => swarm.cluster.wait(request(swarm.shell.api, 'DELETE', `/services/${given}`));
+    expect((await remove('shop_db1')).status).toBe(200);
+    expect((await remove('shop_db2')).text).toContain('swarmctl service rm shop_db2 --lose db.majority@');
+    for (const { id } of swarm.cluster.view((tx) => tx.find('service', by.all())))
+      expect((await remove(id)).status).toBe(200);
   });
 
   it('is refused if --prune takes its majority', async () => {

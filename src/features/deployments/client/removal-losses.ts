@@ -9,7 +9,7 @@ import { lostMajorities } from '../manager/index.js';
  * gets one service at a time, also from a client that removes them all.
  */
 export async function lossesOfRemoval(
-  { control, call }: Connection,
+  { control, call }: Pick<Connection, 'control' | 'call'>,
   removed: readonly Service[],
 ): Promise<readonly DataLoss[]> {
   if (removed.every((service) => memberOf(service) === undefined)) return [];
