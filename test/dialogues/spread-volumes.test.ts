@@ -72,7 +72,7 @@ describe('a Compose service without the label for data', () => {
     await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
     const plan = await dialogue.answer('service plan shop_kv --replicas 3');
     for (const node of ['w1', 'w2', 'w3'].filter((name) => name !== places()[1])) expect(plan).toContain(node);
-    await dialogue.answer('service scale shop_kv=3');
+    await dialogue.answer('service scale shop_kv=3 --lose PRINTED');
     await run();
     expect(new Set(Object.values(places()))).toEqual(new Set(['w1', 'w2', 'w3']));
     expect(recorded()).toEqual([]);
@@ -97,7 +97,7 @@ describe('a Compose service without the label for data', () => {
   ])('returns to the copy of its first replica, even if that %s', async (_what, commands) => {
     await create(`${OF_COMPOSE} ${ONE_PER_NODE} --volume kv:/kv`);
     const first = places()[1] ?? '';
-    for (const command of ['service scale shop_kv=2', ...commands, 'service scale shop_kv=1']) {
+    for (const command of ['service scale shop_kv=2 --lose PRINTED', ...commands, 'service scale shop_kv=1']) {
       await dialogue.answer(command.replace('FIRST', first));
       await run('advance 1m');
     }

@@ -2,6 +2,7 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { homeWith } from '../../support/compose-comparison/project.js';
 import { runCommand, words } from '../../support/engines/docker-cli.js';
 import { importRestic, startResticServer, type ResticServer } from '../../support/images/restic-image.js';
@@ -89,8 +90,12 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
     const restarted = async () => (await runningTasks(m1.docker, 'kv_app')).filter(({ ID }) => ID !== crashed?.ID);
     await expect.poll(restarted, POLLING).toHaveLength(1);
 
-    for (const program of ['swarmctl', 'docker']) {
-      expect(await run(home, `${program} service scale kv_app=2`)).toContain('have the files of volume kv_data');
+    // Only the first of the copies needs a name.
+    const ids = printedIds(await run(home, 'docker service scale kv_app=2', 1));
+    for (const [program, flags] of Object.entries({ swarmctl: `--lose ${ids}`, docker: '' })) {
+      expect(await run(home, `${program} service scale kv_app=2 ${flags}`)).toContain(
+        'have the files of volume kv_data',
+      );
       await inTask('kv_app.2', `touch /data/${program}`);
       const [first, second] = await nodesOf('kv_app');
       expect(await run(home, `${program} service scale kv_app=1`)).toContain(`kv_data on ${second} has`);

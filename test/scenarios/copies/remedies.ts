@@ -1,5 +1,5 @@
 // The user pastes what commands print, and each remedy must have its effect.
-import { DataLoss_Fate, type DataLoss, type Finding } from '../../../src/api/index.js';
+import { DataLoss_Fate, DataLoss_Kind, type DataLoss, type Finding } from '../../../src/api/index.js';
 import { remediesIn, remediesOf } from '../careless/remedies.js';
 import type { Outcome } from '../careless/stage.js';
 import { placeOf } from '../judge/copies.js';
@@ -28,6 +28,10 @@ export async function followRefusal(user: CopiesUser, { text }: Outcome): Promis
     user.edits = { ...user.edits, folder: {} };
     return { text: 'remove from' };
   }
+  // The user wants the replicas of a spread service, although each gets its own copy.
+  const spreading = user.printed.at(-1)?.losses.find(({ kind }) => kind === DataLoss_Kind.OUTAGE);
+  if (user.shape.kind === 'spread' && spreading !== undefined)
+    return { text: spreading.id, flag: `--lose ${spreading.id}` };
   const flags = [...refusal.matchAll(/(?:\badd|, or)\s+(--large-files \w+|--[a-z-]+)/g)].map(([, flag = '']) => flag);
   const settings = refusal.includes('x-swarmkit-folders') ? [...refusal.matchAll(/\b(name|from): ([\w./-]+)/g)] : [];
   const choices: (() => Promise<Followed | undefined> | Followed)[] = [

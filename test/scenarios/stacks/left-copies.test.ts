@@ -20,6 +20,7 @@ import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
 
 const ONE_PER_NODE = { max_replicas_per_node: 1 };
 const PER_SLOT = { name: 'shop_kv-{{.Task.Slot}}' };
+const ACCEPTING = '--yes --lose PRINTED';
 const UPLOADS = { type: 'bind', source: './uploads', target: '/uploads' } as const;
 
 function kvFile(deploy: object = {}, kv: object = {}): ComposeFile {
@@ -111,7 +112,7 @@ describe('volumes that exist without a record', () => {
     create(node, 'shop_kv');
     expect(await deploy(spread(1))).toContain(`kv: the volume shop_kv on ${node}`);
     expect(places()).toEqual([node]);
-    await run('service scale shop_kv=3');
+    await run(`service scale shop_kv=3 ${ACCEPTING}`);
     expect(places().sort()).toEqual(NODES);
   });
 
@@ -183,14 +184,38 @@ it('names the volume of each slot that a deployment removes', async () => {
   expect(said.match(/warning: shop_kv-\d/g)).toEqual(['warning: shop_kv-2', 'warning: shop_kv-3']);
 });
 
+it.each(['service scale', 'stack deploy'])("refuses %s to drop an image's volume", async (way) => {
+  const swarm = new ComposeSwarm();
+  swarm.reportsFiles = true;
+  swarm.script = () => ({ imageVolumes: ['/kv'] });
+  await swarm.start();
+  const line = (replicas: number) => {
+    const file = { services: { kv: { image: 'kv:1', deploy: { replicas } } }, volumes: {} };
+    return `stack deploy shop --yes --file ${swarm.checkOut({ file, tracked: [] })}`;
+  };
+  await swarm.succeed(line(1));
+  await swarm.cluster.step(10_000);
+  const { code, text } = await swarm.run(way === 'service scale' ? 'service scale shop_kv=2' : line(2));
+  expect([code, text]).toEqual([1, expect.stringMatching(/stay with one replica[^]*--lose/)]);
+});
+
 describe('a spread service with one name for its volumes', () => {
+  it('gets a second copy without a name only for a cache', async () => {
+    const { deploy, run } = await start();
+    await deploy(kvFile({ placement: ONE_PER_NODE, labels: { 'com.swarmkit.data.keep': 'false' } }));
+    expect(await run('service scale shop_kv=2')).not.toContain('warning');
+  });
+
   it.each(['service scale', 'stack deploy'])('names the copy that %s leaves, and returns to it', async (way) => {
     const { swarm, deploy, run, places } = await start();
-    const scale = (replicas: number) =>
-      way === 'service scale' ? run(`service scale shop_kv=${replicas}`) : deploy(spread(replicas));
+    const scale = (replicas: number, flags = '--yes') =>
+      way === 'service scale'
+        ? run(`service scale shop_kv=${replicas} ${flags}`)
+        : deploy(spread(replicas), 'shop', flags);
     await deploy(spread(1));
     const [first = ''] = places();
-    expect(await scale(2)).toContain(`on ${first} have the files of volume shop_kv`);
+    await expect(scale(2)).rejects.toThrow('--lose shop_kv@');
+    expect(await scale(2, ACCEPTING)).toContain(`on ${first} would have the files of volume shop_kv`);
     const [, second = ''] = places();
     swarm.files(second, 'shop_kv')?.push('row');
     const said = await scale(1);
@@ -238,7 +263,7 @@ describe('a spread service with one name for its volumes', () => {
     await run(
       'service create --name job --image job:1 --replicas 0 --volume shop_kv:/kv --label com.swarmkit.data=stay',
     );
-    await swarm.run('service scale shop_kv=2 --timeout 1s');
+    await swarm.run(`service scale shop_kv=2 --timeout 1s ${ACCEPTING}`);
     await swarm.cluster.step(90_000);
     expect(places()).toHaveLength(1);
     expect((await swarm.run('cluster doctor')).text).toMatch(/service scale shop_kv=1[^]*away\s+from\s+job/);
@@ -267,7 +292,7 @@ describe('a spread service with one name for its volumes', () => {
     create('m1', 'shop_kv');
     await deploy(spread(1));
     await run('data move shop_kv --to w2');
-    await deploy(spread(3));
+    await deploy(spread(3), 'shop', ACCEPTING);
     swarm.cluster.crash(swarm.machine('w2'), 'machine');
     await swarm.cluster.step(60_000);
     expect(places().sort()).toEqual(['m1', 'w3']);
@@ -279,7 +304,7 @@ describe('a spread service with one name for its volumes', () => {
   it('leaves nothing when the stack is removed with its volumes', async () => {
     const { swarm, deploy, run } = await start();
     await deploy(spread(1));
-    await deploy(spread(2));
+    await deploy(spread(2), 'shop', ACCEPTING);
     await run('stack rm shop --volumes --yes');
     expect(NODES.filter((node) => swarm.files(node, 'shop_kv') !== undefined)).toEqual([]);
     expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords.all(tx)])).toEqual([]);
@@ -299,7 +324,7 @@ describe('a takeover', () => {
     const { deploy, run, places } = await underCompose(spread(1));
     await deploy(spread(1), 'shop', ADOPT);
     expect(places()).toEqual(['w2']);
-    await run('service scale shop_kv=3');
+    await run(`service scale shop_kv=3 ${ACCEPTING}`);
     expect(places().sort()).toEqual(NODES);
     await deploy(spread(1));
     expect(places()).toEqual(['w2']);
@@ -311,7 +336,7 @@ describe('a takeover', () => {
     await deploy(twoPerNode(2), 'shop', ADOPT);
     await deploy(twoPerNode(2));
     expect(places()).toEqual(['w2', 'w2']);
-    await deploy(twoPerNode(3));
+    await deploy(twoPerNode(3), 'shop', ACCEPTING);
     expect(places()).toEqual(['w2', 'w2', expect.not.stringMatching('w2')]);
   });
 
@@ -423,7 +448,7 @@ describe('another name', () => {
   it('for a stack names the copy of each replica that was spread', async () => {
     const { deploy, run, places, swarm } = await start();
     await deploy(spread(1));
-    await deploy(spread(2));
+    await deploy(spread(2), 'shop', ACCEPTING);
     const nodes = places();
     for (const node of nodes) swarm.files(node, 'shop_kv')?.push(`row on ${node}`);
     await run('stack rm shop');
@@ -508,7 +533,7 @@ describe('stack rm', () => {
   it('names the nodes that have the volumes, and counts the old copies', async () => {
     const { deploy, run, places, swarm } = await start();
     await deploy(spread(1));
-    await deploy(spread(2));
+    await deploy(spread(2), 'shop', ACCEPTING);
     const nodes = places().sort();
     await deploy(spread(1));
     await swarm.cluster.step(10_000);

@@ -122,7 +122,7 @@ async function deployGroup(swarm: CopiesSwarm): Promise<void> {
   writeCheckout(`${PROJECTS}/group`, { 'compose.yaml': JSON.stringify(GROUP) });
   await swarm.swarmctl('stack deploy group --yes', 'group');
   await writeInTasks(swarm, 'group_', 'echo first >/data/first');
-  await swarm.swarmctl('service scale group_spread=2 --yes');
+  await swarm.swarmctl('service scale group_spread=2 --yes --lose PRINTED');
   await writeInTasks(swarm, 'group_spread.2', 'echo own >/data/own');
   await swarm.swarmctl('service scale group_spread=1 --yes');
 }

@@ -10,17 +10,21 @@ import {
 } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { mayRunOn } from '../../../../specs/constraints.js';
+import { DATA_KEEP_LABEL } from '../../../../specs/labels.js';
+import { lossOfKind } from '../../../../specs/losses.js';
 import {
+  byLastUse,
   dataRecord,
   hasCopyOnEachNode,
   homeOfSpread,
+  localVolumesOf,
   nodesLeftByScaling,
   nodeTrouble,
   spreadRecord,
   spreadVolumes,
   volumePatterns,
 } from '../../../data/model/index.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { problemWith, writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 
 /** A volume of which each node has its own copy before or after a change of its service. */
@@ -30,7 +34,7 @@ interface SpreadChange {
   readonly next: Service;
 }
 
-/** Warns if the replicas of a spread service get other copies of a volume, or if a copy loses its replica. */
+/** Finds replicas of a spread service that get other copies of a volume, and copies that lose their replicas. */
 export function changedCopies(change: Change): readonly Problem[] {
   return writtenServices(change).flatMap(({ old: deployed, next }) => {
     if (replicasOf(next) === 0) return [];
@@ -77,10 +81,7 @@ function problemsOf(change: Change, spread: SpreadChange): readonly Problem[] {
   const problems: Problem[] = losses.map((loss) => ({ service, text: loss.text, loss }));
   const node = tx.get('node', home ?? '');
   if (node === undefined) return problems;
-  if (replicasOf(old) === 1 && spreadVolumes(next).includes(volume) && !spreadVolumes(old).includes(volume)) {
-    const text = `only replicas of ${service} on ${nodeName(node)} have the files of volume ${volume}: other nodes have their own, which start EMPTY or as a replica has left them`;
-    problems.push({ service, text });
-  }
+  problems.push(...secondCopy(change, spread, node, after));
   const trouble = nodeTrouble(node);
   if (returnsHome && trouble !== undefined && replicasOf(old) > 1) {
     const assign = commandLine(argv`swarmctl data assign ${volume} --node NODE`);
@@ -88,6 +89,39 @@ function problemsOf(change: Change, spread: SpreadChange): readonly Problem[] {
     problems.push({ service, text });
   }
   return problems;
+}
+
+/**
+ * Finds a volume with files on one node, beside which a replica on another node would get an empty one. Once there are
+ * several copies, further replicas change nothing in kind.
+ */
+function secondCopy(
+  { tx, facts }: Change,
+  { volume, old, next }: SpreadChange,
+  home: Node,
+  after: ReadonlySet<string> | undefined,
+): readonly Problem[] {
+  if (!spreadVolumes(next).includes(volume)) return [];
+  const service = nameOf(next);
+  const [record, spread] = [dataRecord(tx, volume), spreadRecord(tx, volume)];
+  const begins = !spreadVolumes(old).includes(volume);
+  const others = record === undefined ? (spread?.nodeIds ?? []) : nodesLeftByScaling(record);
+  const only = `only replicas of ${service} on ${nodeName(home)} would have the files of volume ${volume}`;
+  if (others.some((id) => id !== home.id))
+    return begins
+      ? [{ service, text: `${only}: others get their own copies, as earlier replicas have left them` }]
+      : [];
+  const leavesHome = after === undefined ? begins : [...after].some((id) => id !== home.id);
+  // A record without uses is a deployment's claim on one of the copies that the nodes have, and there may be others.
+  const single = record ?? spread?.single;
+  const hasFiles =
+    (single?.isNew === false && single.uses.length > 0) ||
+    byLastUse(facts.tasks).some((task) => localVolumesOf(task).includes(volume));
+  if (!leavesHome || !hasFiles) return [];
+  const remedy =
+    'to share the files, remove max_replicas_per_node and preferences; ' +
+    `if they are a cache, add the label ${DATA_KEEP_LABEL}=false`;
+  return [problemWith(service, lossOfKind(DataLoss_Kind.OUTAGE, volume, `${only}: others would start EMPTY`, remedy))];
 }
 
 /** The nodes whose copies the service uses. If it has no replicas, they are those whose copies it has used. */
