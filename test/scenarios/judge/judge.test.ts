@@ -15,7 +15,11 @@ let judge: Judge;
 beforeEach(() => {
   volumes = new Map();
   runs = 0;
-  judge = new Judge({ copies: () => [...volumes.keys()].map(copyOn), served: () => [copyOn(server)] });
+  judge = new Judge({
+    copies: () => [...volumes.keys()].map(copyOn),
+    served: () => [copyOn(server)],
+    answers: (node) => node !== 'lost',
+  });
   startOn('h1');
 });
 
@@ -175,4 +179,31 @@ it.each([
 ])('a backup that saves %j and prints "%s" is the breach %j', (saved, output, rules) => {
   judge.checkBackup([copyOn('h1')], saved, output);
   expect(broken()).toEqual(rules);
+});
+
+describe('an uncertain loss that a request had to name', () => {
+  function accept(hostname: string): void {
+    const loss = create(DataLossSchema, { name: 'pg', hostname, isUncertain: true, id: `pg@${hostname}` });
+    judge.hearIfAskedFor(loss, ['data', 'assign', 'pg', '--lose', loss.id]);
+    judge.commandEnded([loss], true);
+  }
+
+  it('is a breach if its copy is empty, unless its node cannot be asked', () => {
+    accept('lost');
+    expect(broken()).toEqual([]);
+    accept('h2');
+    expect(broken()).toEqual(['needless refusal']);
+  });
+
+  it('is a breach if the server has all its rows afterwards', () => {
+    accept('h1');
+    moveTo('h2');
+    expect(broken()).toEqual(['needless refusal']);
+  });
+
+  it('is none if rows stay behind', () => {
+    accept('h1');
+    startOn('h2');
+    expect(broken()).toEqual([]);
+  });
 });

@@ -26,6 +26,8 @@ export interface JudgedWorld {
   copies(): readonly Copy[];
   /** Those on which a server of the application runs now. */
   served(): readonly Copy[];
+  /** Whether the swarm can ask the node what it has. Absent if the simulator cannot tell. */
+  answers?(node: string): boolean;
 }
 
 /** The rows that the user has been told of, or has given up by their own hand. */
@@ -71,6 +73,8 @@ export class Judge {
   readonly #warned = new WeakMap<DataLoss, readonly string[]>();
   /** Those that have allowed a change. */
   readonly #spentIds = new Set<string>();
+  /** The losses that a request had to name, although they were uncertain and their node could have been asked. */
+  readonly #unasked = new WeakSet<DataLoss>();
   /** The certain warnings of the last command, if it has succeeded and has left copies behind. */
   #unchecked: readonly DataLoss[] = [];
 
@@ -134,6 +138,7 @@ export class Judge {
     const line = args.join(' ');
     const isNamed = args.some((word) => word.split(',').includes(id)) && !this.#spentIds.has(id);
     const isOwnConsent = kind === DataLoss_Kind.REPLICA || OWN_CONSENT.test(line);
+    if (isNamed && loss.isUncertain && this.world.answers?.(loss.hostname) === true) this.#unasked.add(loss);
     if (id === '' ? isOwnConsent : isNamed) this.hear(loss);
   }
 
@@ -164,13 +169,16 @@ export class Judge {
   /** A command has ended that has shown these warnings. Those of a failed one need not come true. */
   commandEnded(losses: readonly DataLoss[], isSuccess: boolean): void {
     for (const { id } of isSuccess ? losses : []) this.#spentIds.add(id);
-    const certain = losses.filter((loss) => isSuccess && !loss.isUncertain && this.filesOf(loss).length > 0);
+    const judged = losses.filter((loss) => isSuccess && (!loss.isUncertain || this.#unasked.has(loss)));
+    for (const loss of judged.filter((one) => one.isUncertain && this.filesOf(one).length === 0))
+      this.#breaksBy(loss, 'there are no such files');
+    const certain = judged.filter((loss) => this.filesOf(loss).length > 0);
     this.#unchecked = certain.filter(({ fate }) => fate !== DataLoss_Fate.DELETED);
     for (const loss of certain.filter(({ fate }) => fate === DataLoss_Fate.DELETED)) {
       const place = placeOf({ name: loss.name, node: loss.hostname });
       const holders = this.world.copies().filter(({ files }) => contains(files, this.filesOf(loss)));
       const [other] = holders.some((one) => placeOf(one) === place) ? [] : holders;
-      if (other !== undefined) this.breaks('false warning', `${placeOf(other)} has all of ${place}: ${loss.text}`);
+      if (other !== undefined) this.#breaksBy(loss, `${placeOf(other)} has all of ${place}`);
     }
   }
 
@@ -178,8 +186,7 @@ export class Judge {
   checkWarnings(): void {
     for (const loss of this.#unchecked) {
       const served = this.world.served().find(({ files }) => contains(files, this.filesOf(loss)));
-      if (served !== undefined)
-        this.breaks('false warning', `${placeOf(served)} is served, and has it all: ${loss.text}`);
+      if (served !== undefined) this.#breaksBy(loss, `${placeOf(served)} is served, and has it all`);
     }
     this.#unchecked = [];
   }
@@ -242,6 +249,10 @@ export class Judge {
   check(): void {
     const [first] = this.breaches;
     if (first !== undefined) throw new Error(`${first.rule}: ${first.text}`);
+  }
+
+  #breaksBy({ isUncertain, text }: DataLoss, truth: string): void {
+    this.breaks(isUncertain ? 'needless refusal' : 'false warning', `${truth}: ${text}`);
   }
 }
 

@@ -20,7 +20,7 @@ import { by } from '../../../src/store/index.js';
 import { request } from '../data/docker.js';
 import { HANGING_TAG, MISSING_TAG, type Checkout } from '../takeovers/project.js';
 import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
-import { shopHa } from './shop-ha.js';
+import { shopHa } from './examples.js';
 
 const PREVIEW = 'shop-pr-2';
 const MEMBERS = ['db1', 'db2', 'db3', 'etcd1', 'etcd2', 'etcd3'];

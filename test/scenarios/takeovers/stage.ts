@@ -46,7 +46,10 @@ export class WritingStage<App extends Application> implements ShellStage, Faulty
   ) {
     this.swarm = new ComposeSwarm(seed, ({ clock }) => (print ? [(this.#trace = new DialogueTrace(clock))] : []));
     const copies = () => nodes.flatMap((node) => copiesOn(node, this.executorOf(node)));
-    this.judge = new Judge({ copies, served: () => this.writers.served }, ({ rule }) => this.note(`# breach: ${rule}`));
+    const answers = (node: string) => nodes.includes(node) && this.isOn(node) && !this.swarm.isDown(node);
+    this.judge = new Judge({ copies, served: () => this.writers.served, answers }, ({ rule }) =>
+      this.note(`# breach: ${rule}`),
+    );
     this.writers = new Writers(this.swarm, this.judge, () => this.application);
     this.application = newApplication(this);
     this.repository = new Repository(this.swarm);
