@@ -51,7 +51,7 @@ describe('a port', () => {
   it.each<[string, object, Spec | undefined, string[], string[]]>([
     ['of internal networks', shut, undefined, ['ports.0'], []],
     ['of internal networks that is added', shut, {}, ['ports.0'], []],
-    ['of internal networks that is open already', shut, OPEN, [], ['ports.0']],
+    ['of internal networks that is open already', shut, OPEN, ['ports.0'], []],
     ['with one way out', { ...shut, networks: { back: null, front: null } }, undefined, [], []],
     ['for IPv6 only', { ports: [ipv6] }, undefined, ['ports.0'], []],
     ['for IPv6 that is open already', { ports: [ipv6] }, OPEN, [], ['ports.0']],

@@ -38,9 +38,8 @@ export function checkClosedPorts(namedService: NamedService, deployTarget: Deplo
     if (isInternalOnly) {
       const cause = 'the service has only internal networks, so Compose keeps this port closed';
       const remedy = 'remove it, or add a network that is not internal';
-      if (isOpen)
-        remarks.note('closed-port', key, `${cause}, but the swarm has it OPEN since an earlier deployment: ${remedy}`);
-      else remarks.refuse(key, `${cause}, and a swarm would open it: ${remedy}`);
+      const effect = isOpen ? 'but the swarm has it OPEN since an earlier deployment' : 'and a swarm would open it';
+      remarks.refuse(key, `${cause}, ${effect}: ${remedy}`);
     } else if (port.host_ip === '::') {
       const hasIpv4 = ports.some((other) => other.host_ip !== '::' && !hasAddress(other) && isSame(other, port));
       const isRelayed = wantsRelay(port) && hasComposeDefaults(namedService, deployTarget);

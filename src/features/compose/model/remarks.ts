@@ -7,7 +7,6 @@ export type NoteKind =
   | 'backup-label'
   | 'changed-file'
   | 'client-ip'
-  | 'closed-port'
   | 'compose-file'
   | 'compose-project'
   | 'compose-warning'
