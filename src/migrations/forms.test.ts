@@ -3,16 +3,8 @@ import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 
 import { recordedStore } from '../../test/support/releases/recorded-store.js';
-import { CopyCause, Deployment_Origin, msFromTimestamp, type ProxySettings } from '../api/index.js';
+import { Deployment_Origin, type ProxySettings } from '../api/index.js';
 import { swarmRepositorySettings } from '../features/backups/model/swarm-repository.js';
-import {
-  asideTimeMs,
-  dataRecord,
-  dataRecords,
-  spreadRecord,
-  spreadRecordFor,
-  spreadRecords,
-} from '../features/data/model/index.js';
 import { stackFindings } from '../features/deployments/manager/history/stack-findings.js';
 import { enabledProxy, putSettings, storedSettings } from '../features/proxy/model/index.js';
 import { deploymentsOf } from '../features/stacks/model/index.js';
@@ -86,31 +78,6 @@ describe("a stack's status record", () => {
       expect(history(await migrated(store), 'shop')).toEqual([]);
     },
   );
-});
-
-describe('the files that a restore has replaced', () => {
-  it.each(['0.13.0', '0.14.0'])('under %s become a former copy', async (release) => {
-    const store = await migrated(await recordedStore(release, 'copies'));
-    const restored = store.view(dataRecords).filter(({ formerCopies }) => formerCopies.length > 0);
-    expect(restored.map(({ volume }) => volume)).toEqual(['attic_lost', 'attic_restored']);
-    for (const { formerCopies, replaced } of restored) {
-      const { nodeId, volume: name = '', hostname, stampId } = replaced ?? {};
-      expect(formerCopies).toMatchObject([
-        { nodeId, name, hostname, stampId, departure: { cause: CopyCause.RESTORE } },
-      ]);
-      expect(msFromTimestamp(formerCopies[0]?.departure?.at)).toBe(asideTimeMs(name) ?? 0);
-    }
-  });
-
-  it('also do so in the record that a spread service has put away', async () => {
-    const store = await recordedStore('0.11.0', 'stacks');
-    await store.update((tx) => {
-      const record = dataRecord(tx, 'blog_keys');
-      if (record !== undefined) spreadRecords.put(tx, RANDOM, spreadRecordFor(record));
-    });
-    await migrated(store);
-    expect(store.view((tx) => spreadRecord(tx, 'blog_keys'))?.single?.formerCopies).toHaveLength(1);
-  });
 });
 
 async function changeProxy(store: Store, change: Partial<ProxySettings>): Promise<void> {

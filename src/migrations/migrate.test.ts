@@ -8,7 +8,7 @@ import { FakeLog, fakeClock } from '../store/log.test-helper.js';
 import { MemoryStore, TRANSACTION_CHANGES_MAX } from '../store/index.js';
 import { migrate } from './migrate.js';
 import type { Migration } from './migration.js';
-import { depsFor, RANDOM } from './world.test-helper.js';
+import { depsFor, RANDOM, withEarlier } from './world.test-helper.js';
 
 describe.each(recordings())('the recording %s/%s', (release, recording) => {
   it('changes only in its resources, and not at all in a second run', async () => {
@@ -32,12 +32,16 @@ describe('more objects than fit into a transaction', () => {
     await store.update((tx) => {
       for (let at = 0; at < COUNT; at++) {
         const replaced = { nodeId: 'n1', volume: `v${at}` };
-        putDataRecord(tx, RANDOM, create(DataRecordSchema, { volume: `v${at}`, nodeId: 'n2', replaced }));
+        putDataRecord(
+          tx,
+          RANDOM,
+          withEarlier(create(DataRecordSchema, { volume: `v${at}`, nodeId: 'n2' }), { replaced }),
+        );
       }
     });
     const log = new FakeLog();
     store.setProposer(log);
-    const done = () => store.view(dataRecords).filter(({ formerCopies }) => formerCopies.length === 1).length;
+    const done = () => store.view(dataRecords).filter(({ undo }) => undo !== undefined).length;
     return { store, log, done };
   }
 

@@ -1,16 +1,16 @@
 import { reportBug, type FeatureLog, type Random } from '../base/index.js';
 import { isLostLeadership } from '../consensus/group/index.js';
 import type { Store } from '../store/index.js';
+import { copyLists } from './copy-lists.js';
 import { defaultImages } from './default-images.js';
 import type { Migration } from './migration.js';
 import { protectedProxy } from './protected-proxy.js';
-import { replacedFiles } from './replaced-files.js';
 import { stackRecords } from './stack-records.js';
 
 /** Each sees the result of those before it. */
 const MIGRATIONS: Readonly<Record<string, Migration>> = {
   stackRecords,
-  replacedFiles,
+  copyLists,
   protectedProxy,
   defaultImages,
 };

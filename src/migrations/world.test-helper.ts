@@ -1,3 +1,6 @@
+import type { MessageInitShape } from '@bufbuild/protobuf';
+
+import { create, DataRecordSchema, EarlierCopiesSchema, fromBinary, toBinary, type DataRecord } from '../api/index.js';
 import { featureLog, SILENT_LOGGER } from '../base/index.js';
 import { SeededRandom } from '../sim/random.js';
 import type { Store } from '../store/index.js';
@@ -11,4 +14,10 @@ export function depsFor(store: Store): MigrateDeps & { readonly failures: readon
   const log = featureLog(undefined, 'migrations', SILENT_LOGGER);
   const error = (fields: Readonly<Record<string, unknown>>): void => void failures.push(fields['err']);
   return { store, random: RANDOM, failures, log: { ...log, error } };
+}
+
+/** The record with fields that only earlier releases know. */
+export function withEarlier(record: DataRecord, fields: MessageInitShape<typeof EarlierCopiesSchema>): DataRecord {
+  const earlier = toBinary(EarlierCopiesSchema, create(EarlierCopiesSchema, fields));
+  return fromBinary(DataRecordSchema, Buffer.concat([toBinary(DataRecordSchema, record), earlier]));
 }

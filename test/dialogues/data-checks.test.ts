@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import {
   create,
+  Data,
   DataRecordSchema,
   StoreSnapshotSchema,
   TaskState,
@@ -9,7 +10,7 @@ import {
   type Node,
   type Task,
 } from '../../src/api/index.js';
-import { Code, SwarmError } from '../../src/base/index.js';
+import { Code, NEVER, SwarmError } from '../../src/base/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings, dataRemedy, remedyForNode } from '../../src/features/data/manager/index.js';
 import {
@@ -19,6 +20,9 @@ import {
   putDataRecord,
   withUnconfirmedRecords,
 } from '../../src/features/data/model/index.js';
+import { migrate } from '../../src/migrations/index.js';
+import { depsFor, withEarlier } from '../../src/migrations/world.test-helper.js';
+import { createClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -63,8 +67,9 @@ async function followAdvice(): Promise<void> {
 async function upgrade(nodeId = 'w1', earlierNodeIds: string[] = []): Promise<void> {
   const { world } = dialogue;
   await world.stepDown();
-  const record = create(DataRecordSchema, { volume: 'pg', nodeId, earlierNodeIds });
+  const record = withEarlier(create(DataRecordSchema, { volume: 'pg', nodeId }), { earlierNodeIds });
   await world.store.update((tx) => putDataRecord(tx, new SeededRandom(1), record));
+  await migrate(depsFor(world.store));
   for (const node of ['w1', 'w2']) delete volumesOn(node).volumes.get('pg')?.stamp;
   world.lead();
   await run('advance 10s');
@@ -180,6 +185,25 @@ describe('a swarm that is restored while no stamp tells of the newer copy', () =
     expect([runningOn(), findings()]).toMatchObject([[], [{ code: 'data-outdated' }]]);
     await followAdvice();
     expect([runningOn(), findings()]).toEqual([['w2'], []]);
+  });
+
+  it('moves nothing meanwhile, because the copy would count as the newest', async () => {
+    await restoreAfter('data assign pg --node w2 --yes');
+    expect(await dialogue.answer('data move pg --to w3')).toContain('w2 may have newer files');
+    await run('advance 1m');
+    expect(runningOn()).toEqual([]);
+  });
+
+  it('takes the recorded copy only from a user who names the other', async () => {
+    await restoreAfter('data assign pg --node w2 --yes');
+    await run('return w2', 'advance 1m');
+    const { world } = dialogue;
+    const request = { volumes: ['pg'], nodeId: 'w1' };
+    await expect(
+      world.wait(createClient(Data, world.channel()).assignData(request, { signal: NEVER })),
+    ).rejects.toThrow(/pg on w2 has the newer files.* --lose pg@/);
+    await run('data assign pg --node w1 --yes', 'advance 1m');
+    expect([runningOn(), findings()]).toEqual([['w1'], []]);
   });
 
   it.each(['return w2', 'node rm w2', 'data assign pg --node w1 --yes'])(

@@ -4,7 +4,7 @@ import { NAMESPACE_LABEL, taskState, TaskState } from '../../src/api/index.js';
 import { backupFindings } from '../../src/features/backups/manager/backup-findings.js';
 import { BACKUP_OF_LABEL, lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
-import { dataRecords } from '../../src/features/data/model/index.js';
+import { dataRecords, leftCopies } from '../../src/features/data/model/index.js';
 import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../src/specs/labels.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -104,8 +104,9 @@ describe('a Compose service without the label for data', () => {
     expect(Object.values(places())).toEqual([first]);
     const [record] = dialogue.world.store.view(dataRecords);
     expect(record?.hostname).toBe(first);
-    expect(record?.formerCopies.map(({ hostname }) => hostname)).not.toContain(first);
-    expect(record?.formerCopies).not.toEqual([]);
+    const left = record ? leftCopies(record).map(({ hostname }) => hostname) : [];
+    expect(left).not.toContain(first);
+    expect(left).not.toEqual([]);
   });
 
   it('keeps a record that the user has made', async () => {

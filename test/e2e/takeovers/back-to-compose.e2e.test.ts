@@ -168,7 +168,9 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     const pruned = await run('swarmctl data prune --yes');
     expect(pruned).toContain(`keep ${aside} on m1:`);
     expect(await run(`swarmctl data prune ${aside} --yes`)).toContain(`deleted ${aside} on m1`);
-    expect(pruned).toContain('deleted shop_rows on w1');
+    // The record has gone with the stack, and with it the proof that Compose's volume has these files.
+    expect(pruned).toContain('keep shop_rows on w1: it has the files that a move has left');
+    expect(await run('swarmctl data prune shop_rows --node w1 --yes')).toContain('deleted shop_rows on w1');
     expect(await w1.engine.ok(words('volume ls --quiet'))).not.toContain('shop_rows');
     expect(await inCompose(READ)).toBe('named compose w1\n');
   });

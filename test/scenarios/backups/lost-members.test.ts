@@ -261,3 +261,14 @@ it('offers the return to a copy only while no other member is on its node', asyn
   await groups.paste(commandsOf(await newerCopy()).slice(0, 1));
   expect(swarm.machineOf(restored).name).toBe('m3');
 });
+
+it('offers no undo while the group cannot spare the member', async () => {
+  const groups = await Groups.start(FIXED_PRIMARY, true);
+  const restored = groups.volumeOn('m3');
+  await groups.paste([`data restore ${restored} --to ${await groups.addManager()}`]);
+  await groups.lose('m2');
+  await groups.swarm.cluster.step(65_000);
+  const finding = (await groups.findings()).find(({ code }) => code === 'data-newer-copy') as Finding;
+  expect(commandsOf(finding)).toEqual([`data prune ${restored} --node m3`]);
+  expect((await groups.swarm.run(`data restore ${restored} --undo --yes`)).err).toContain('its group lacks');
+});

@@ -1,10 +1,18 @@
 import { describe, expect, it } from 'vitest';
 
-import { DataLoss_Fate, minuteText, msFromTimestamp } from '../../../src/api/index.js';
+import { create, DataLoss_Fate, minuteText, msFromTimestamp, StoreSnapshotSchema } from '../../../src/api/index.js';
 import { restores } from '../../../src/features/backups/manager/restore-records.js';
 import { DAY_MS } from '../../../src/base/index.js';
-import { dataRecord, putDataRecord } from '../../../src/features/data/model/index.js';
+import {
+  dataRecord,
+  dataRecordIn,
+  dataResourceName,
+  putDataRecord,
+  withUnconfirmedRecords,
+} from '../../../src/features/data/model/index.js';
+import { withEarlier } from '../../../src/migrations/world.test-helper.js';
 import { SeededRandom } from '../../../src/sim/random.js';
+import { by } from '../../../src/store/index.js';
 import { RestoreSwarm } from './restore-swarm.js';
 
 const { DELETED, LEFT_BEHIND, SET_ASIDE } = DataLoss_Fate;
@@ -107,9 +115,10 @@ describe('a node that joins again', () => {
     await run(`${RESTORE} --to w2`);
     const update = swarm.cluster.leader?.life?.node.store()?.update((tx) => {
       const record = dataRecord(tx, 'shop_pg');
-      if (record?.replaced === undefined || before?.check === undefined) throw new Error('it was not restored');
-      const replaced = { ...record.replaced, nodeId: before.nodeId, volume: 'shop_pg', stampId: before.check.stampId };
-      putDataRecord(tx, new SeededRandom(1), { ...record, formerCopies: [], replaced });
+      if (record?.undo === undefined || before?.check === undefined) throw new Error('it was not restored');
+      const { nodeId, hostname, volume, check } = before;
+      const replaced = { nodeId, hostname, volume, stampId: check.stampId, restoreId: record.undo.restoreId };
+      putDataRecord(tx, new SeededRandom(1), withEarlier({ ...record, copies: [], undo: undefined }, { replaced }));
     });
     await swarm.cluster.wait(update ?? Promise.resolve());
     // The next leader migrates the record, and looks when the node connects, as after the upgrade.
@@ -161,7 +170,7 @@ it('names every node that must be back for the undo that it advises', async () =
 });
 
 describe('a swarm that is restored from before a move', () => {
-  const NEWER = /warning: w3 has newer files of shop_pg than w2: .* swarmctl data assign shop_pg --node w3/;
+  const NEWER = /w3 has newer files of shop_pg than w2: .* swarmctl data assign shop_pg --node w3/;
 
   /** The record names w2, the newest files are on w3, and both nodes are down. */
   async function beginOutdated(before: readonly string[] = []) {
@@ -182,20 +191,25 @@ describe('a swarm that is restored from before a move', () => {
       const { out, err } = await swarm.run(command);
       return (out + err).replaceAll(/\s+/g, ' ');
     };
-    return { ...begun, plan };
+    const refusal = async (command: string) => {
+      const { code, err } = await swarm.run(command);
+      expect(code, err).toBe(1);
+      return err.replaceAll(/\s+/g, ' ');
+    };
+    return { ...begun, plan, refusal };
   }
 
   it.each([
     ['never had the volume', []],
     ['had the source of a move', ['data move shop_pg --to w3', 'data move shop_pg --to w2 --replace']],
   ])('names the newer copy before a return to the older one, on a node that %s', async (_, before) => {
-    const { swarm, run, bringBack, plan } = await beginOutdated(before);
+    const { swarm, run, bringBack, plan, refusal } = await beginOutdated(before);
     await run(RESTORE);
     await bringBack();
-    expect(await plan('data restore shop_pg --undo')).toContain('warning: shop_pg on w2 is outdated by a copy on w3');
+    expect(await refusal(UNDO)).toMatch(/shop_pg on w2 is outdated by a copy on w3.*: first bring back or remove w3/);
     swarm.cluster.start(swarm.spare);
     await swarm.cluster.step(30_000);
-    expect(await plan('data restore shop_pg --undo')).toMatch(NEWER);
+    expect(await refusal(UNDO)).toMatch(NEWER);
     expect(await plan('data assign shop_pg --node w2')).toMatch(NEWER);
     const pruned = await plan('data prune --yes');
     expect(pruned).toContain('keep shop_pg on w3: it has the newer files that have taken the place of those on w2');
@@ -205,11 +219,82 @@ describe('a swarm that is restored from before a move', () => {
     expect(swarm.found('shop_pg')).toContain('newest');
   });
 
+  it('returns to the older copy once the node with the newer one is removed', async () => {
+    const { swarm, run, bringBack } = await beginOutdated();
+    await run(RESTORE);
+    await bringBack();
+    await run('node rm w3');
+    expect((await run(UNDO)).said).toContain('warning: shop_pg on w2 is outdated by a copy on w3');
+    expect(swarm.found('shop_pg')).toContain('later');
+  });
+
+  it('refuses to undo a restore onto the outdated copy, until the newer one is pruned', async () => {
+    const { swarm, run, bringBack, refusal } = await beginOutdated();
+    await bringBack();
+    await run(RESTORE);
+    expect(await refusal(UNDO)).toContain('is outdated by a copy on w3');
+    swarm.cluster.start(swarm.spare);
+    await swarm.cluster.step(30_000);
+    const said = await refusal(UNDO);
+    expect(said).toMatch(NEWER);
+    await run(`${/swarmctl (data prune shop_pg --node \w+)/.exec(said)?.[1]} --yes`);
+    await run(UNDO);
+    expect(swarm.found('shop_pg')).toContain('later');
+  });
+
   it('names the newer copy before a restore', async () => {
     const { swarm, bringBack, plan } = await beginOutdated();
     swarm.cluster.start(swarm.spare);
     await bringBack();
     expect(await plan('data restore shop_pg')).toMatch(NEWER);
+  });
+});
+
+describe('a swarm that is restored while no stamp tells of the newer copy', () => {
+  /** The record names w2, which was down when the volume went to w3. Both are down. */
+  async function beginUnconfirmed() {
+    const begun = await begin();
+    const { swarm, run } = begun;
+    const { cluster } = swarm;
+    await cluster.step(5_000);
+    const resources = cluster.view((tx) => [...tx.find('resource', by.name(dataResourceName('shop_pg')))]);
+    await swarm.lose(swarm.home);
+    await run(`${RESTORE} --to w3`);
+    swarm.spare.executor.localVolumes.volumes.get('shop_pg')?.files.push('newest');
+    await swarm.lose(swarm.spare);
+    const restored = withUnconfirmedRecords(create(StoreSnapshotSchema, { resources })).resources.map(dataRecordIn);
+    await cluster.wait(
+      cluster.store.update((tx) => restored.forEach((record) => putDataRecord(tx, new SeededRandom(1), record))),
+    );
+    cluster.crash(cluster.manager, 'process');
+    cluster.start(cluster.manager);
+    await cluster.step(60_000);
+    return begun;
+  }
+
+  it('undoes no restore while a node is silent, and then leads to the newer copy', async () => {
+    const { swarm, run, bringBack } = await beginUnconfirmed();
+    await run(`${RESTORE} --to w4`);
+    await bringBack();
+    expect(await swarm.run(UNDO)).toMatchObject({ code: 1, err: expect.stringMatching(/w3\s+may\s+have\s+newer/) });
+    swarm.cluster.start(swarm.spare);
+    await swarm.cluster.step(30_000);
+    const { code, err } = await swarm.run(UNDO);
+    expect(code).toBe(1);
+    await run(`${/swarmctl (data assign shop_pg --node \w+)/.exec(err)?.[1]} --yes`);
+    await swarm.cluster.step(30_000);
+    expect(swarm.found('shop_pg')).toContain('newest');
+  });
+
+  it('names the newer copy as a loss if both nodes were removed, and have joined again', async () => {
+    const { swarm, run, rejoin } = await beginUnconfirmed();
+    for (const node of ['w2', 'w3']) await run(`node rm ${node}`);
+    await swarm.cluster.step(10_000);
+    swarm.spare.wipe();
+    swarm.cluster.start(swarm.spare);
+    await rejoin();
+    const { losses } = await run('data assign shop_pg --node w2 --yes');
+    expect(losses).toMatchObject([{ fate: LEFT_BEHIND, hostname: 'w3', id: expect.stringMatching(/^shop_pg@/) }]);
   });
 });
 

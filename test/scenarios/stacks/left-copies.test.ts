@@ -307,7 +307,7 @@ describe('a spread service with one name for its volumes', () => {
     await deploy(spread(2), 'shop', ACCEPTING);
     await run('stack rm shop --volumes --yes');
     expect(NODES.filter((node) => swarm.files(node, 'shop_kv') !== undefined)).toEqual([]);
-    expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords.all(tx)])).toEqual([]);
+    expect(swarm.cluster.view((tx) => [...dataRecords(tx), ...spreadRecords(tx)])).toEqual([]);
   });
 });
 

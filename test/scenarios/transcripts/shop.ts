@@ -5,7 +5,10 @@ import type { Scene } from './transcript.js';
 /** Deploys `shop` with its data on w2, and backs up the database and the folder `./conf`. */
 export async function deployShop(scene: Scene): Promise<void> {
   scene.checkOut(checkoutOf());
+  // The scenes need a node without a copy.
+  await scene.prepare('node pause w3');
   await scene.prepare('stack deploy shop --yes');
+  await scene.prepare('node activate w3');
   await scene.prepare('data move shop_pg shop_uploads --to w2');
   scene.swarm.shell.files.set('/restic.env', 'RESTIC_PASSWORD=a');
   await scene.prepare('secret create keys --file /restic.env');

@@ -111,7 +111,7 @@ async function forgetAndTell(session: Session, { name, nodeId, hostname }: OldCo
 
 /** Returns whether the copy is gone. */
 async function deleteAndTell(session: Session, copy: OldCopy): Promise<boolean> {
-  const request = { volume: copy.name, nodeId: copy.nodeId, acceptedWarning: copy.warning };
+  const request = { volume: copy.name, nodeId: copy.nodeId, acceptedWarning: copy.warning, copyId: copy.copyId };
   try {
     await session.data.pruneData(request, session.stream);
   } catch (error) {

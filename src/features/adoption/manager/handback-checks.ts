@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
 
-import { CopyStanding, DataLoss_Fate, type DataCopy, type DataLoss, type HandbackPlan } from '../../../api/index.js';
+import { CopyStanding, DataLoss_Fate, type DataLoss, type HandbackPlan } from '../../../api/index.js';
 import { argv, commandLine, errorText, isSwarmError } from '../../../base/index.js';
 import { FULL_SEARCH } from '../../data/manager/copy-finder.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
-import { lossOf } from '../../data/model/index.js';
+import { lossesOfCopies, type Consequence, type KnownCopy } from '../../data/model/index.js';
 import { storedVariables } from '../../variables/model/records.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import { DEFAULT_FILES } from '../model/file-flags.js';
@@ -51,23 +51,25 @@ export async function withCopiesChecked(
   );
   const losses = [
     ...plan.losses,
-    ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, 'will be set aside')),
-    ...elsewhere.map((copy) => lossOfUnrecorded(copy, nodeId)),
-    ...unseen.map((copy) =>
-      lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'Compose starts without them unless you copy them'),
-    ),
+    ...lossesOfCopies(inTheWay, () => ({ fate: DataLoss_Fate.SET_ASIDE, outcome: 'will be set aside' })),
+    ...lossesOfUnrecorded(elsewhere, nodeId),
+    ...lossesOfCopies(unseen, () => leftBehind('Compose starts without them unless you copy them')),
   ];
   const isContained = (name: string): boolean =>
     inTheWay.some((copy) => copy.name === name && copy.standing === CopyStanding.CONTAINED);
   const moves = plan.moves.map((move) => ({ ...move, unchanged: move.replaced.filter(isContained) }));
-  return { ...plan, moves, losses: losses.filter((loss) => loss !== undefined) };
+  return { ...plan, moves, losses };
 }
 
 /** If the swarm does not know the project's node, the user may start Compose on the node of this very copy. */
-function lossOfUnrecorded(copy: DataCopy, projectNodeId: string): DataLoss | undefined {
-  if (projectNodeId !== '') return lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused');
-  const loss = lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused unless you start Compose on that node');
-  return loss && { ...loss, isUncertain: true };
+function lossesOfUnrecorded(copies: readonly KnownCopy[], projectNodeId: string): readonly DataLoss[] {
+  if (projectNodeId !== '') return lossesOfCopies(copies, () => leftBehind('stays there unused'));
+  const losses = lossesOfCopies(copies, () => leftBehind('stays there unused unless you start Compose on that node'));
+  return losses.map((loss) => ({ ...loss, isUncertain: true }));
+}
+
+function leftBehind(outcome: string): Consequence {
+  return { fate: DataLoss_Fate.LEFT_BEHIND, outcome, request: 'handback' };
 }
 
 /**

@@ -11,6 +11,7 @@ import {
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { MemoryStore } from '../../../store/index.js';
+import { leftCopy } from '../../data/model/copies.test-helper.js';
 import { putDataRecord } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { planHandback } from './handback-plan.js';
@@ -24,7 +25,8 @@ async function planWith(earlierNodeIds: string[]) {
       const description = { hostname: id, engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
       tx.create('node', create(NodeSchema, { id, description, status: { state: NodeStatus_State.READY } }));
     }
-    putDataRecord(tx, random, create(DataRecordSchema, { volume: 'pg', nodeId: 'w2', stack: 'shop', earlierNodeIds }));
+    const copies = earlierNodeIds.map((id) => leftCopy('pg', id));
+    putDataRecord(tx, random, create(DataRecordSchema, { volume: 'pg', nodeId: 'w2', stack: 'shop', copies }));
     adoptedProjects.put(tx, random, create(AdoptedProjectSchema, { stack: 'shop', project: 'shop', nodeId: 'w1' }));
   });
   const copies = ['w1', 'w2'].map((nodeId) => ({ ...create(NodeVolumeSchema, { name: 'pg' }), nodeId }));

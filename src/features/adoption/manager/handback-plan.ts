@@ -20,6 +20,7 @@ import {
   checkOf,
   dataRecord,
   dataRecords,
+  earlierNodesOf,
   isMoving,
   localVolumesOf,
   mountsVolume,
@@ -166,7 +167,7 @@ function locationRefusals(
   if (records.length === 0) return [];
   // If the project's node is unknown, it may be any node that had a volume before, so those must answer too.
   const isPlaceKnown = data.adopted !== undefined || location.directory !== '';
-  const needed = records.flatMap(({ nodeId, earlierNodeIds }) => [nodeId, ...(isPlaceKnown ? [] : earlierNodeIds)]);
+  const needed = records.flatMap((record) => [record.nodeId, ...(isPlaceKnown ? [] : earlierNodesOf(record))]);
   const unanswered = [...failures].filter(([id]) => id === location.nodeId || needed.includes(id));
   if (unanswered.length > 0)
     return unanswered.map(([id, why]) => `the volumes on ${nodeName(tx, id)} cannot be listed: ${why}`);
@@ -196,7 +197,7 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   if (sharedWith !== undefined)
     return `service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`;
   const copy = copies.get(nodeId);
-  if (copy === undefined || record.earlierNodeIds.includes(nodeId)) return undefined;
+  if (copy === undefined || earlierNodesOf(record).includes(nodeId)) return undefined;
   return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`;
 }
 

@@ -22,6 +22,7 @@ import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { MemoryStore } from '../../../store/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
+import { leftCopy } from '../../data/model/copies.test-helper.js';
 import { dataRecords, putDataRecord } from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { takeovers } from '../model/takeovers.js';
@@ -136,7 +137,7 @@ it.each<[string, () => unknown]>([
     'some volumes are not on w1 yet',
     () => {
       volumesOn = { w1: [FIRST, SECOND], w2: [SECOND] };
-      return record(SECOND, { nodeId: 'w2', earlierNodeIds: ['w1'] });
+      return record(SECOND, { nodeId: 'w2', copies: [leftCopy(SECOND, 'w1')] });
     },
   ],
   [
@@ -208,8 +209,8 @@ it.each([
   ['no volume that the stack has never used', [FIRST], [], []],
 ])('marks as outdated %s', async (_, onHome, earlierNodeIds, marked) => {
   volumesOn = { w1: onHome, w2: [FIRST] };
-  await record(FIRST, { earlierNodeIds });
-  await record(SECOND, { earlierNodeIds: ['w2'] });
+  await record(FIRST, { copies: earlierNodeIds.map((id) => leftCopy(FIRST, id)) });
+  await record(SECOND, { copies: [leftCopy(SECOND, 'w2')] });
   await finish();
   expect(outdated).toEqual(marked);
 });
@@ -232,7 +233,7 @@ it("neither delivers nor forgets another stack's volume", async () => {
 
 it('guesses no place for Compose while an earlier node, which may have the project, is silent', async () => {
   await store.update((tx) => adoptedProjects.remove(tx, 'shop'));
-  await record(FIRST, { earlierNodeIds: ['w2'] });
+  await record(FIRST, { copies: [leftCopy(FIRST, 'w2')] });
   volumesOn = { w1: [FIRST, SECOND] };
   await expect(finish()).rejects.toThrow('the volumes on w2 cannot be listed');
 });

@@ -20,7 +20,14 @@ import type { DataServer } from '../../data/manager/index.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { recordAfterForgetting, nodeName } from '../../data/manager/rules.js';
 import { nodesIn, servicesIn } from '../../data/manager/stack-volumes.js';
-import { asideName, dataRecord, dataResourceName, departureOn, stateOfVolume } from '../../data/model/index.js';
+import {
+  asideName,
+  dataRecord,
+  dataResourceName,
+  departureOn,
+  earlierNodesOf,
+  stateOfVolume,
+} from '../../data/model/index.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { isUnderWay, takeovers } from '../model/takeovers.js';
 import { compareVariables, missingFileWarnings, withCopiesChecked } from './handback-checks.js';
@@ -170,9 +177,9 @@ async function requestHandback(
 async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: SharedData, signal: AbortSignal) {
   const copies = plan.volumes.flatMap((volume) => {
     const all = (byName.get(volume) ?? []).filter(({ name }) => name === volume);
-    const { earlierNodeIds = [], nodeId: current } = deps.store.view((tx) => dataRecord(tx, volume)) ?? {};
-    const hasArrived = current === plan.nodeId && all.some(({ nodeId }) => nodeId === current);
-    return hasArrived ? all.filter(({ nodeId }) => earlierNodeIds.includes(nodeId)) : [];
+    const record = deps.store.view((tx) => dataRecord(tx, volume));
+    const hasArrived = record?.nodeId === plan.nodeId && all.some(({ nodeId }) => nodeId === plan.nodeId);
+    return hasArrived ? all.filter(({ nodeId }) => earlierNodesOf(record).includes(nodeId)) : [];
   });
   for (const { name, nodeId } of copies) {
     const record = deps.store.view((tx) => dataRecord(tx, name));
@@ -198,5 +205,7 @@ function deliveredLine({ volume, to }: Delivery, aside: string | undefined): str
 
 /** The user must name what Compose will not see. A copy that is set aside only makes room for the current files. */
 function identified(tx: ReadTransaction, loss: DataLoss): DataLoss {
-  return loss.fate === DataLoss_Fate.SET_ASIDE ? loss : withLossId(loss, stateOfVolume(tx, loss.name));
+  return loss.id !== '' || loss.fate === DataLoss_Fate.SET_ASIDE
+    ? loss
+    : withLossId(loss, stateOfVolume(tx, loss.name));
 }

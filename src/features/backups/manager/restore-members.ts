@@ -78,7 +78,7 @@ export function checkGroups(tx: ReadTransaction, mode: RestoreMode, volumes: rea
   const targetsOf = (some: typeof places) => new Map(some.map(({ volume, nodeId }) => [volume, nodeId]));
   const lost = targetsOf(places.filter(({ homeId }) => isNodeLost(tx, homeId)));
   // What one restore has switched goes back together. A member whose volume was gone has nothing to return to.
-  const restoreIds = new Set(places.map(({ volume }) => dataRecord(tx, volume)?.replaced?.restoreId));
+  const restoreIds = new Set(places.map(({ volume }) => dataRecord(tx, volume)?.undo?.restoreId));
   const isOneUndo = mode === RestoreMode.UNDO && places.length > 1 && restoreIds.size === 1;
   checkMembersOfRestore(tx, targetsOf(places), lost, isOneUndo);
 }

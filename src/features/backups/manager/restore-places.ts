@@ -28,6 +28,7 @@ import {
   nodeTrouble,
   replaceableOn,
   scratchName,
+  undoCopy,
   volumeUsers,
 } from '../../data/model/index.js';
 import { otherMembersOn } from '../../data/model/member-nodes.js';
@@ -119,7 +120,7 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
   const placed = new Map<string, RestoredVolume>();
   // A volume with nothing to undo is refused first, because no remedy for another volume would help then.
   const returns = volumes.map((volume) => {
-    const { replaced } = dataRecord(tx, volume) ?? {};
+    const replaced = undoCopy(dataRecord(tx, volume));
     if (replaced === undefined)
       throw refusal(`no restore has replaced files of volume ${volume}: see swarmctl data ls`);
     return { first: volume, nodeId: replaced.nodeId, hostname: replaced.hostname };
@@ -132,10 +133,11 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
       throw refusal(`the earlier files of ${first} are on ${hostname}, which is ${trouble}: ${remedy}`);
     }
     for (const record of whatMovesWith(tx, [first]).flatMap((volume) => dataRecord(tx, volume) ?? [])) {
-      const { volume, replaced: own } = record;
+      const { volume } = record;
+      const own = undoCopy(record);
       if (volume !== first && record.nodeId === nodeId) continue;
       if (own?.nodeId !== nodeId) throw separationRefusal(tx, first, [record], nodeId);
-      placed.set(volume, placedVolume(tx, volume, nodeId, own.volume === volume ? '' : own.volume, plan));
+      placed.set(volume, placedVolume(tx, volume, nodeId, own.name === volume ? '' : own.name, plan));
     }
   }
   return [...placed.values()];

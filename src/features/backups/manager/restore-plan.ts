@@ -20,9 +20,9 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { successorWarnings } from '../../data/manager/index.js';
+import { checkUndoIsNewest, successorWarnings } from '../../data/manager/index.js';
 import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
-import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn } from '../../data/model/index.js';
+import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn, undoCopy } from '../../data/model/index.js';
 import {
   BACKUP_LOAD_LABEL,
   chooseSnapshot,
@@ -120,6 +120,7 @@ export class RestorePlanner {
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
     const isUndo = request.mode === RestoreMode.UNDO;
+    for (const volume of isUndo ? switched : []) deps.store.view((tx) => checkUndoIsNewest(tx, volume, copies));
     const dated = isUndo ? affected.map((restored) => withTimeOfReplacement(restored, copies)) : affected;
     const changing = switches ? dated.map((restored) => withStateOfHome(restored, copies)) : dated;
     this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));
@@ -370,7 +371,7 @@ export class RestorePlanner {
   async #withEarlierFiles(restored: RestoredVolume): Promise<RestoredVolume> {
     const { volume, nodeId, incoming } = placeOf(restored);
     const { exists, stamp } = await this.deps.replacer.on(nodeId, incoming || volume, this.signal).stamp();
-    const { stampId = '' } = this.deps.store.view((tx) => dataRecord(tx, volume))?.replaced ?? {};
+    const { stampId = '' } = this.deps.store.view((tx) => undoCopy(dataRecord(tx, volume))) ?? {};
     if (exists && (stampId === '' || stamp?.id === stampId)) return restored;
     // A volume that had no files before the restore has nothing to go back to. That is no error if it is only included
     // because of other volumes.
@@ -424,8 +425,8 @@ function checkRequest({ volumes, stack, mode, copy, snapshot }: RestoreRequest):
 
 /** The volumes of the stack whose files a restore has replaced. */
 function lastReplaced(records: readonly DataRecord[], stack: string): readonly string[] {
-  const replaced = records.filter((record) => record.replaced !== undefined);
-  const [first, ...others] = new Set(replaced.map((record) => record.replaced?.restoreId));
+  const replaced = records.filter((record) => record.undo !== undefined);
+  const [first, ...others] = new Set(replaced.map((record) => record.undo?.restoreId));
   const volumes = replaced.map(({ volume }) => volume);
   if (first === undefined) throw refusal(`no restore has replaced files of stack ${stack}`);
   if (others.length === 0) return volumes;

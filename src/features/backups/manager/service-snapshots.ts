@@ -215,7 +215,7 @@ export class ServiceSnapshots {
 
   /** The other volumes of the service that the volume's last restore has replaced too. */
   #restoredWith(server: DatabaseServer): readonly string[] {
-    const lastRestore = (name: string) => this.deps.store.view((tx) => dataRecord(tx, name))?.replaced?.restoreId;
+    const lastRestore = (name: string) => this.deps.store.view((tx) => dataRecord(tx, name))?.undo?.restoreId;
     return otherVolumes(server).filter((name) => lastRestore(name) === lastRestore(server.volume));
   }
 

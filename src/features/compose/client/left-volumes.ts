@@ -1,7 +1,7 @@
 import { create, DataCopySchema, DataLoss_Fate, type DataCopy, type DataLoss } from '../../../api/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { listCopies } from '../../data/client/copies.js';
-import { lossOf } from '../../data/model/index.js';
+import { hasHistory, lossOf } from '../../data/model/index.js';
 import type { WithFolders } from '../model/folders.js';
 import { checkDirectories, newDirectories } from '../model/outdated-directories.js';
 import type { DeployTarget } from '../model/placement.js';
@@ -17,9 +17,8 @@ export async function checkNewDirectories(
   remarks: Remarks,
 ): Promise<void> {
   const mounted = newDirectories(project, placed, deployTarget);
-  const moved = deployTarget.records.filter(
-    (record) => record.earlierNodeIds.length > 0 || record.replaced || record.boundDirectory?.isOutdated,
-  );
+  // A leader that awaits its upgrade stores no list, so any of its volumes may have moved.
+  const moved = deployTarget.records.filter((record) => hasHistory(record) || record.copies.length === 0);
   // Most projects mount some path of a node, such as the engine's socket. The nodes are asked only if there is a reason.
   if (mounted.length === 0 || (moved.length === 0 && mounted.every(({ path }) => path === undefined))) return;
   const realPath = realPathsOn(docker, deployTarget);

@@ -19,6 +19,7 @@ import { needsProgram } from '../../../base/needs.test-helper.js';
 import { processDocker } from '../../../platform/docker-command/process-docker.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { leftCopy } from '../../data/model/copies.test-helper.js';
 import { dataResource, outdatedFolder } from '../../data/model/index.js';
 import { unpacked } from '../../data/model/sent-files.js';
 import { folderOfVolume, keyOfFolder } from '../../folders/model/folder-names.js';
@@ -271,7 +272,8 @@ describe('a folder that the manager has', () => {
       mounts: [{ type: Mount_Type.VOLUME, source: volume, target: '/data' }],
     });
     const problem = (earlierNodeIds: string[]) => {
-      const resource = dataResource(create(DataRecordSchema, { volume, nodeId: 'n2', earlierNodeIds }));
+      const copies = earlierNodeIds.map((id) => leftCopy(volume, id));
+      const resource = dataResource(create(DataRecordSchema, { volume, nodeId: 'n2', copies }));
       return outdatedFolder(now, earlier('/srv/data')[0]?.spec, { resources: [resource], tasks: [], nodes: [] });
     };
     expect([problem([]), problem(['n1'])]).toEqual([undefined, expect.stringContaining('would use /srv/data again')]);

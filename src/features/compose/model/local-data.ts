@@ -1,7 +1,7 @@
 import type { DataCopy, EngineVolume, NodeInventory } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
 import { mayRunOn } from '../../../specs/constraints.js';
-import { isPerSlot, VolumeUsers } from '../../data/model/index.js';
+import { earlierNodesOf, isPerSlot, VolumeUsers } from '../../data/model/index.js';
 import { folderOfVolume } from '../../folders/model/folder-names.js';
 import { hasComposeDefaults, managersRunSwarmd } from './defaults.js';
 import {
@@ -249,7 +249,7 @@ export function checkExpected(
   for (const { volume, directory, path } of expected) {
     const record = deployTarget.records.find((one) => one.volume === volume);
     if (record === undefined) continue;
-    const hasMoved = record.earlierNodeIds.length > 0 || record.moveId !== '' || record.restoredFrom !== '';
+    const hasMoved = earlierNodesOf(record).length > 0 || record.moveId !== '' || record.restoredFrom !== '';
     if (hasMoved) continue;
     if (holders.on(record.nodeId, volume)?.device !== '') continue;
     const steps = `${commandLine(argv`swarmctl data forget ${volume}`)}, and ${commandLine(argv`docker volume rm ${volume}`)} on ${deployTarget.hostnames.get(record.nodeId)}`;

@@ -5,6 +5,7 @@ import { isWithin } from '../../../base/index.js';
 import {
   DATA_SHARED_LABEL,
   directoryMounts,
+  homeCopy,
   overlap,
   sharesData,
   type DirectoryMount,
@@ -66,10 +67,7 @@ function directoryOn(nodeId: string, volume: string, { deployTarget, holders, bo
   if (planned !== undefined) return nodeId === projectNodeIdOf(deployTarget) ? planned.directory : '';
   const record = deployTarget.records.find((one) => one.volume === volume);
   if (record !== undefined && record.nodeId !== nodeId) return '';
-  const recorded = record?.boundDirectory;
-  return (
-    holders.on(nodeId, volume)?.device ?? (recorded?.nodeId === nodeId && !recorded.isOutdated ? recorded.path : '')
-  );
+  return holders.on(nodeId, volume)?.device ?? (record && homeCopy(record)?.directory) ?? '';
 }
 
 /** The leader judges stacks that mount a volume under the same name. */

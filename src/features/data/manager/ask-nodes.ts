@@ -2,7 +2,7 @@ import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { runsSwarmd } from '../../../specs/node-programs.js';
-import { baseName, type VolumeInstance } from '../model/index.js';
+import { baseName, isAsideName, type CopySights, type VolumeInstance } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 
@@ -53,4 +53,13 @@ export async function askNodes(
   await Promise.all(nodeIds.slice(0, NODES_AT_ONCE).map(lane));
   const instances = nodeIds.flatMap((nodeId) => lists.get(nodeId) ?? []);
   return { byName: Map.groupBy(instances, baseName), failures, answeredNodeIds };
+}
+
+/** What the nodes have said about one volume. One that was set aside is a volume of its own too, if a service mounts it. */
+export function sightsOf(
+  volume: string,
+  { byName, answeredNodeIds }: Awaited<ReturnType<typeof askNodes>>,
+): CopySights {
+  const own = isAsideName(volume) ? byName.get(baseName({ name: volume }))?.filter(({ name }) => name === volume) : [];
+  return { instances: [...(own ?? []), ...(byName.get(volume) ?? [])], answeredNodeIds };
 }

@@ -1,11 +1,11 @@
 import {
   AssignDataResponseSchema,
   CopyCause,
+  CopyRole,
   CopyStanding,
   create,
   DataCopy_Kind,
   DataLoss_Fate,
-  DataRecordSchema,
   plainNotice,
   VolumeTrouble,
   warningNotice,
@@ -23,29 +23,41 @@ import { memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lossesOfFellows } from '../model/fellow-volumes.js';
 import {
-  baseName,
   byLastUse,
   checkOf,
   copiesOf,
+  copyAt,
+  currentCopies,
   dataRecord,
   departure,
+  firstRecord,
+  homeCopy,
   homeName,
   isAt,
+  isNodeLost,
+  leftCopies,
+  lossesOfCopies,
   lossesOfDirectories,
-  lossOf,
-  recordAfterScaling,
+  NO_SIGHTS,
+  rivalsOf,
   stateOfVolume,
   tasksOfVolume,
   wasRemoved,
   whenNodeReturns,
-  withCopyLeft,
-  withCurrentDeparted,
+  withCurrentAt,
+  withHomeChosen,
+  withHomeRejoined,
   withLastUse,
+  withLeftOn,
   withOtherFiles,
+  withOutdatedOn,
+  withoutVolume,
+  withReports,
+  type CopySights,
   type KnownCopy,
 } from '../model/index.js';
 import { membersTiedTo, otherMembersOn } from '../model/member-nodes.js';
-import { askNodes } from './ask-nodes.js';
+import { askNodes, sightsOf } from './ask-nodes.js';
 import { withCheckResult } from './checks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -53,7 +65,7 @@ import { neededMemberWarnings } from './member-moves.js';
 import { successorWarnings } from './old-copy-rules.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
+import { changedMeanwhile, checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
 import { evict } from './users.js';
 
 /**
@@ -80,11 +92,12 @@ export async function assign(
   // A deployment claims only volumes that no task has used, and a restore is its own consent.
   const isChoice = request.dryRun || (!request.keepOutdated && request.restoredFrom === '');
   // The search waits for a lost node until that counts as down, so the warnings are made after it.
-  const { copies } = isChoice ? await deps.copies.find({ volumes }, URGENT_SEARCH, signal) : { copies: [] };
-  const lossesIn = (tx: ReadTransaction): DataLoss[] => {
-    const state = [nodeId, ...volumes.toSorted().map((volume) => stateOfVolume(tx, volume))].join();
-    return lossesOf(tx, volumes, copies, { nodeId, outdated }).map((loss) => withLossId(loss, state));
-  };
+  const found = isChoice ? await deps.copies.find({ volumes }, URGENT_SEARCH, signal) : undefined;
+  const { copies = [] } = found ?? {};
+  const stateIn = (tx: ReadTransaction) => [nodeId, ...volumes.toSorted().map((one) => stateOfVolume(tx, one))].join();
+  const state = deps.store.view(stateIn);
+  const lossesIn = (tx: ReadTransaction): DataLoss[] =>
+    lossesOf(tx, volumes, copies, { nodeId, outdated }).map((loss) => (loss.id ? loss : withLossId(loss, state)));
   if (request.dryRun) {
     const obstacles = deps.store.view((tx) => obstaclesOn(tx, nodeId, volumes, deps));
     notices.push(...obstacles.map((obstacle) => plainNotice(`Tasks will wait, because ${obstacle}.`)));
@@ -105,9 +118,14 @@ export async function assign(
   await deps.store.batch((batch) => {
     const records = batch.update((tx) => {
       checkAssignment(tx, request);
+      if (isChoice && stateIn(tx) !== state) throw changedMeanwhile();
       return volumes.map((volume) => {
         const sight = sights.get(volume);
-        const record = assigned(tx, { volume, nodeId, sight }, deps.clock.nowMs());
+        const record = assigned(
+          tx,
+          { volume, nodeId, sight, sights: found?.sightsOf(volume) ?? NO_SIGHTS },
+          deps.clock.nowMs(),
+        );
         const restoredFrom = request.restoredFrom || record.restoredFrom;
         const accepted = { ...withSpreadCopies(tx, record, request, deps.clock.nowMs()), isNew: true, restoredFrom };
         return sight === undefined ? accepted : withCheckResult(accepted, sight);
@@ -151,7 +169,7 @@ function withSpreadCopies(tx: ReadTransaction, record: DataRecord, request: Assi
   if (spread === undefined) return record;
   return spread.otherNodeIds
     .filter((id) => id !== record.nodeId && tx.get('node', id) !== undefined)
-    .reduce<DataRecord>((result, id) => recordAfterScaling(result, id, nodeName(tx, id), nowMs), {
+    .reduce<DataRecord>((result, id) => withLeftOn(result, id, departure(CopyCause.SCALING, nowMs)), {
       ...record,
       isUnlabelled: true,
     });
@@ -162,23 +180,38 @@ interface Assignment {
   readonly nodeId: string;
   /** What that node has; undefined if it cannot tell. */
   readonly sight: VolumeSight | undefined;
+  /** What all nodes have listed. */
+  readonly sights: CopySights;
 }
 
 /** Returns the record with the new node, and with the copies that are left behind. */
-function assigned(tx: ReadTransaction, { volume, nodeId, sight }: Assignment, nowMs: number): DataRecord {
+function assigned(tx: ReadTransaction, { volume, nodeId, sight, sights }: Assignment, nowMs: number): DataRecord {
   const why = withLastUse(tx, volume, departure(CopyCause.ASSIGN, nowMs));
   const usedNodeIds = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-  let record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
-  // A node that has joined again has a new id, and still has the same copy.
-  const isSameStamp = Boolean(sight?.stamp?.id) && sight?.stamp?.id === checkOf(record)?.stampId;
-  if (record.nodeId === '') {
-    for (const id of new Set(usedNodeIds)) if (id !== nodeId) record = withCopyLeft(record, id, nodeName(tx, id), why);
-  } else if (wasRemoved(record)) {
-    record = withOtherFiles(record, { nodeId, name: volume });
-  } else if (record.nodeId !== nodeId && !isSameStamp) {
-    record = withOtherFiles(withCurrentDeparted(record, why), { nodeId, name: volume });
-  }
-  return recordAfterAssigning(record, nodeId, usedNodeIds);
+  const place = { nodeId, name: volume };
+  const before = withReports(tx, dataRecord(tx, volume) ?? firstRecord(tx, volume), sights);
+  const rivals = [homeCopy(before), copyAt(before, place)].flatMap((copy) => rivalsOf(before, copy));
+  const home = withHomeAsItIs(tx, before, nodeId, sight);
+  // Nothing is known of a volume that has taken the name of a removed one.
+  const whyOfHome = wasRemoved(before) ? departure(CopyCause.UNKNOWN, undefined) : why;
+  const others = [...currentCopies(home), ...rivals.filter(({ name }) => name === volume)].map((copy) => copy.nodeId);
+  const left = [...new Set([...others, ...(before.nodeId === '' ? usedNodeIds : [])])]
+    .filter((id) => id !== nodeId)
+    .reduce((next, id) => withLeftOn(next, id, id === before.nodeId ? whyOfHome : why), home);
+  const chosen = withCurrentAt(sight?.exists === false ? withoutVolume(left, copyAt(left, place)) : left, place);
+  return withHomeChosen(recordAfterAssigning(withOutdatedOn(chosen, usedNodeIds), nodeId));
+}
+
+/** Notes what has become of the current copy: it may be gone, or its node may have joined again with a new id. */
+function withHomeAsItIs(
+  tx: ReadTransaction,
+  record: DataRecord,
+  nodeId: string,
+  sight: VolumeSight | undefined,
+): DataRecord {
+  if (wasRemoved(record)) return withOtherFiles(record);
+  const isSameStamp = Boolean(sight?.stamp?.id) && sight?.stamp?.id === homeCopy(record)?.stampId;
+  return isSameStamp && isNodeLost(tx, record.nodeId) ? withHomeRejoined(record, nodeId) : record;
 }
 
 /**
@@ -194,20 +227,23 @@ function lossesOf(
   const left = [...Map.groupBy(copies, ({ volume }) => volume).values()].flatMap((ofVolume) => {
     const latest = ofVolume.filter(({ kind, isOutdated }) => kind === DataCopy_Kind.VOLUME && !isOutdated);
     const current = latest.filter(({ standing }) => standing === CopyStanding.CURRENT);
-    return (current.length > 0 ? current : latest).filter((copy) => copy.nodeId !== nodeId);
+    const rivals = latest.filter(
+      ({ predecessor }) => predecessor?.role === CopyRole.CURRENT || predecessor?.nodeId === nodeId,
+    );
+    return (current.length > 0 ? [...current, ...rivals] : latest).filter((copy) => copy.nodeId !== nodeId);
   });
   const isCurrentThere = (volume: string): boolean =>
     copies.some((copy) => copy.name === volume && copy.nodeId === nodeId && copy.standing === CopyStanding.CURRENT);
   const isKnown = (volume: string): boolean => dataRecord(tx, volume)?.isNew === false;
-  const own = left.flatMap((copy) => {
-    const { hostname, isSeen } = copy;
-    return (
-      lossOf(copy, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', {
-        text: isSeen ? 'to return to it' : `to return to it ${whenNodeReturns(tx, copy)}`,
-        command: commandLine(argv`swarmctl data assign ${volumes} --node ${hostname}`),
-      }) ?? []
-    );
-  });
+  const own = lossesOfCopies(left, (copy) => ({
+    fate: DataLoss_Fate.LEFT_BEHIND,
+    outcome: 'stays there unused',
+    advice: {
+      text: copy.isSeen ? 'to return to it' : `to return to it ${whenNodeReturns(tx, copy)}`,
+      command: commandLine(argv`swarmctl data assign ${volumes} --node ${copy.hostname}`),
+    },
+    request: nodeId,
+  }));
   return [
     ...lossesOfDirectories(copies),
     ...own,
@@ -250,7 +286,7 @@ async function consequenceOf(target: RemoteVolume, deps: DataDeps, signal: Abort
   const isMarked = Boolean((await target.stampIfAble())?.stamp?.movedTo);
   const copy = await copyOn(target, deps, signal);
   const { cause = CopyCause.UNKNOWN } = copy?.departure ?? {};
-  if (copy?.predecessorId !== undefined || (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE))
+  if (copy?.predecessor !== undefined || (cause !== CopyCause.UNKNOWN && cause !== CopyCause.MOVE))
     return saying(`Tasks will use the copy of ${volume} on ${nodeName}, which has ${copy?.content}.`, isMarked);
   const which = isMarked || copy?.isOutdated === true ? 'OLDER copy of' : 'volume';
   return saying(`Tasks will use the ${which} ${volume} that ${nodeName} has.`, isMarked);
@@ -271,10 +307,9 @@ async function copyOn(
     if (record === undefined) return [];
     // The volume may have moved several times since the record was written, and any node may have been on its way.
     if (checkOf(record)?.trouble === VolumeTrouble.OUTDATED) return tx.find('node', by.all()).map(({ id }) => id);
-    return record.formerCopies.some((former) => isAt(former, place)) ? [nodeId] : [];
+    return leftCopies(record).some((copy) => isAt(copy, place)) ? [nodeId] : [];
   });
   const options = { timeoutMs: URGENT_SEARCH.listMs, names: [volume] };
-  const { byName, answeredNodeIds } = await askNodes(nodeIds, deps, signal, options);
-  const sights = { instances: byName.get(baseName({ name: volume })) ?? [], answeredNodeIds };
+  const sights = sightsOf(volume, await askNodes(nodeIds, deps, signal, options));
   return deps.store.view((tx) => copiesOf(tx, volume, sights)).find((one) => isAt(one, place));
 }

@@ -20,13 +20,16 @@ import {
   checkOf,
   dataOfTask,
   dataRecord,
+  homeCopy,
   homeName,
   isMoving,
   mustHandOver,
   putDataRecord,
   silentNodes,
+  STAMP_ID_LENGTH_MAX,
   wasRemoved,
-  withBoundDirectory,
+  withAccepted,
+  withRunOn,
 } from '../model/index.js';
 import { serviceNeeding } from '../model/needed-volumes.js';
 import type { DataDeps } from './deps.js';
@@ -36,12 +39,7 @@ import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-permits.js';
 import { troubleText } from './troubles.js';
 
-/**
- * Limits on the fields of a volume's stamp, as a node reports them. The stamp is the file that identifies the volume on
- * that node. The id is cut, because the record stores it. The host name is checked, because it appears in commands that
- * users paste into their shell.
- */
-const STAMP_ID_LENGTH_MAX = 64;
+/** The host name in a volume's stamp is checked, because it appears in commands that users paste into their shell. */
 const HOSTNAME = /^\w[\w.-]{0,252}$/;
 
 /** The RPC service that agents call before they start a task on local volumes, and to report files and containers. */
@@ -60,7 +58,9 @@ export function volumeChecksService(deps: DataDeps): BoundService {
         const sight = inspectionIn(request, record.volume) as VolumeSight;
         obstacles.push((await obstacleIn(task, record, sight, deps)) ?? '');
       }
-      return { obstacle: obstacles.find((obstacle) => obstacle !== '') ?? '' };
+      const obstacle = obstacles.find((text) => text !== '') ?? '';
+      if (obstacle === '') await noteRun(task, request.sights, deps);
+      return { obstacle };
     },
     reportFiles: async (request, { peer }) => ({
       failure: await deps.store.update((tx) => noteFiles(tx, request, peer?.nodeId, deps.random)),
@@ -101,8 +101,8 @@ export function withCheckResult(record: DataRecord, { exists, stamp, directory }
   const lacksStamp = recordedStampId === '' || seenStampId === undefined;
   const isRecreated = lacksStamp ? wasRemoved(record) : seenStampId !== recordedStampId;
   if (isRecreated) return withCheck(VolumeTrouble.MADE_ANEW, recordedStampId);
-  const adopted = withBoundDirectory(withCheck(VolumeTrouble.NONE, recordedStampId || (seenStampId ?? '')), directory);
-  return before === undefined ? { ...adopted, untoldNodeIds: record.earlierNodeIds } : adopted;
+  const stampId = recordedStampId || (seenStampId ?? '');
+  return withAccepted(withCheck(VolumeTrouble.NONE, stampId), stampId, directory);
 }
 
 /** Has the recorded node inspect the volume, and stores the result in the record. Throws if the node cannot do that. */
@@ -112,12 +112,12 @@ export async function checkHome(record: DataRecord, deps: DataDeps, signal: Abor
 }
 
 /**
- * Refuses a move if the source node's volume is missing, outdated or recreated. Its copy on the target would count as
+ * Refuses a move if the source node's volume is missing or recreated, or may be outdated. Its copy on the target would count as
  * the recorded volume from then on, and might even replace the right files there.
  */
 export async function checkSourceOfMove(record: DataRecord, deps: DataDeps, signal: AbortSignal): Promise<void> {
   const current = await checkHome(record, deps, signal);
-  const text = deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)));
+  const text = deps.store.view((tx) => troubleText(tx, current, deps.lastBackups(tx)) ?? unconfirmedText(tx, current));
   if (text !== undefined) throw refusal(text);
 }
 
@@ -159,9 +159,22 @@ async function obstacleIn(task: Task, record: DataRecord, sight: VolumeSight, de
   );
 }
 
+/** Notes before a task starts that it may write to its copies. A job, such as a backup, is taken to only read. */
+async function noteRun(task: Task, sights: readonly VolumeSight[], { store, random }: DataDeps): Promise<void> {
+  const isFirstRun = (record: DataRecord): boolean =>
+    record.nodeId === task.nodeId &&
+    homeCopy(record)?.hasRun === false &&
+    sights.some(({ volume, exists }) => volume === record.volume && exists);
+  const unused = (tx: ReadTransaction) => dataOfTask(tx, task).filter(isFirstRun);
+  if (task.jobIteration !== undefined || store.view(unused).length === 0) return;
+  await store.update((tx) => {
+    for (const record of unused(tx)) putDataRecord(tx, random, withRunOn(record, task.nodeId));
+  });
+}
+
 function unconfirmedText(tx: ReadTransaction, record: DataRecord): string | undefined {
-  const { volume, isUnconfirmed, nodeId } = record;
-  if (!isUnconfirmed) return undefined;
+  const { volume, nodeId } = record;
+  if (homeCopy(record)?.isUnconfirmed !== true) return undefined;
   const silent = listOf(silentNodes(tx).map(shownNodeName));
   const doubt = `the swarm was restored, and ${silent || 'a node'} may have newer files of volume ${volume}`;
   if (silent === '') return `${doubt}: asking the nodes`;

@@ -1,6 +1,7 @@
 import { clone } from '@bufbuild/protobuf';
 
 import {
+  CopyRole,
   CopyStanding,
   DataCopySchema,
   type DataCopy,
@@ -10,7 +11,6 @@ import {
 import { compareTexts, MINUTE_MS } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
-  baseName,
   copiesOf,
   dataRecord,
   dataRecords,
@@ -19,10 +19,11 @@ import {
   isSetAside,
   slotOfVolume,
   volumeUsers,
+  type CopySights,
   type KnownCopy,
   type VolumeInstance,
 } from '../model/index.js';
-import { askNodes } from './ask-nodes.js';
+import { askNodes, sightsOf } from './ask-nodes.js';
 import type { DataDeps } from './deps.js';
 import { OldCopySurvey } from './old-copy-survey.js';
 import { nodeName } from './rules.js';
@@ -56,9 +57,11 @@ export interface CopyQuery
 export interface FoundCopies {
   readonly copies: readonly KnownCopy[];
   readonly failures: readonly Omit<ListCopiesResponse_Failure, '$typeName'>[];
+  /** What the nodes have listed, for a command that changes the volume's list. */
+  readonly sightsOf: (volume: string) => CopySights;
 }
 
-/** Asks the nodes what {@link copiesOf} needs to know. The store has no complete list of copies. */
+/** Asks the nodes what {@link copiesOf} needs to know. */
 export class CopyFinder {
   readonly #survey: OldCopySurvey;
 
@@ -74,14 +77,18 @@ export class CopyFinder {
     const { store } = this.deps;
     const { detailsNodeId = '' } = query;
     const nodeIds = store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
-    const { byName, failures, answeredNodeIds } = await askNodes(nodeIds, this.deps, signal, {
-      timeoutMs: patience.listMs,
-    });
+    const entries = store.view(dataRecords).flatMap(({ copies }) => copies);
+    const untoldIds = new Set(entries.flatMap(({ id, toldId }) => (toldId === '' ? id : [])));
+    const answers = await askNodes(nodeIds, this.deps, signal, { timeoutMs: patience.listMs });
+    const { byName, failures, answeredNodeIds } = answers;
     const volumes = store.view((tx) => volumesFor(tx, query, byName));
     const list = (tx: ReadTransaction): readonly KnownCopy[] =>
       volumes.flatMap((volume) => {
-        const instances = instancesOf(volume, byName).map((one) => ({ ...one, details: this.#survey.detailsOf(one) }));
-        return copiesOf(tx, volume, { instances, answeredNodeIds });
+        const instances = sightsOf(volume, answers).instances.map((one) => ({
+          ...one,
+          details: this.#survey.detailsOf(one),
+        }));
+        return copiesOf(tx, volume, { instances, answeredNodeIds, untoldIds });
       });
     this.#survey.keepOnly([...byName.values()].flat());
     const unused = store
@@ -92,6 +99,7 @@ export class CopyFinder {
     await this.#survey.refresh(unused, patience.detailsMs, signal);
     return store.view((tx) => ({
       copies: list(tx),
+      sightsOf: (volume) => sightsOf(volume, answers),
       failures: [...failures]
         .map(([nodeId, reason]) => ({ nodeId, hostname: nodeName(tx, nodeId), reason }))
         .sort((a, b) => compareTexts(a.nodeId, b.nodeId)),
@@ -106,12 +114,6 @@ export function forClients(copy: KnownCopy): DataCopy {
 
 type ByName = ReadonlyMap<string, readonly VolumeInstance[]>;
 
-/** A service may mount a volume that was set aside. That is then a volume in its own right too. */
-function instancesOf(volume: string, byName: ByName): readonly VolumeInstance[] {
-  const own = isAsideName(volume) ? byName.get(baseName({ name: volume }))?.filter(({ name }) => name === volume) : [];
-  return [...(own ?? []), ...(byName.get(volume) ?? [])];
-}
-
 /** The names of the volumes that the query asks for, sorted. */
 function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: CopyQuery, byName: ByName): string[] {
   const recorded = new Set(dataRecords(tx).flatMap(({ volume }) => (isAsideName(volume) ? [] : volume)));
@@ -119,7 +121,7 @@ function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: Cop
   const isOfSwarm = (name: string): boolean =>
     recorded.has(name) || users.of(name).length > 0 || byName.get(name)?.some(wasLeftBySwarm) === true;
   const directoriesOf = (name: string): readonly string[] => [
-    dataRecord(tx, name)?.boundDirectory?.path ?? '',
+    ...(dataRecord(tx, name)?.copies ?? []).flatMap(({ role, directory }) => (role === CopyRole.GONE ? [] : directory)),
     ...(byName.get(name) ?? []).map(({ directory }) => directory),
   ];
   const isAskedFor = (name: string): boolean =>

@@ -33,6 +33,7 @@ import { DataKeeper } from './keeper.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
 import { memberAdvice } from './node-remedy.js';
+import { runNodeReports } from './node-reports.js';
 import { deleteOldCopy, goneCopies, oldCopiesIn } from './old-copies.js';
 import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
@@ -81,6 +82,7 @@ export class DataServer implements Component {
       await runTogether(signal, [
         (inner) => new DataKeeper(this.#deps, this.#locks).run(inner),
         (inner) => new Stamper(this.#deps, this.#locks).run(inner),
+        (inner) => runNodeReports({ ...this.#deps, locks: this.#locks }, inner),
         (inner) => this.externalVolumes.run(inner),
         (inner) => this.#listing.run(inner),
         (inner) => this.#copies.run(inner),

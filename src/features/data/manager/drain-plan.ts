@@ -22,6 +22,7 @@ import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   dataRecords,
+  earlierNodesOf,
   isMoving,
   isOfRemovedSlot,
   mountsVolume,
@@ -74,7 +75,7 @@ export async function planDrain(
   const largestFirst = groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)));
   for (const group of largestFirst) await plan.add(group);
   const movedServiceIds = store.view((tx) => {
-    const moved = dataRecords(tx).flatMap(({ volume, earlierNodeIds }) => (earlierNodeIds[0] === nodeId ? volume : []));
+    const moved = dataRecords(tx).flatMap((record) => (earlierNodesOf(record)[0] === nodeId ? record.volume : []));
     return servicesRestartedWith(tx, moved).filter((id) => !isPreviewTask(tx.get('service', id)?.spec?.task));
   });
   return create(PlanDrainResponseSchema, { moves: plan.moves, movedServiceIds });

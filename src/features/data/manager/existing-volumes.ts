@@ -13,18 +13,22 @@ import {
   dataRecord,
   dataResourceName,
   externalRecord,
+  firstRecord,
+  hasHistory,
   holdsLatestFiles,
   isAtRest,
   isLasting,
   isPlainService,
-  noteCopies,
   putDataRecord,
+  putSpreadRecord,
   servicesOf,
-  spreadRecord,
   staysWithData,
   staysWithVolume,
+  storedRecord,
   tasksOfVolume,
   volumesOfService,
+  withOtherFiles,
+  withReplicasOn,
   type KnownCopy,
   type VolumeInstance,
 } from '../model/index.js';
@@ -74,8 +78,8 @@ export class ExistingVolumes {
   #note(tx: WriteTransaction, service: Service, volume: string, nodeIds: readonly string[]): void {
     const { random } = this.deps;
     const [nodeId = '', ...others] = nodeIds;
-    if (dataRecord(tx, volume) !== undefined) return;
-    if (others.length > 0) return noteCopies(tx, random, volume, nodeIds);
+    if (storedRecord(tx, volume) !== undefined) return;
+    if (others.length > 0) return putSpreadRecord(tx, random, withReplicasOn(firstRecord(tx, volume), nodeIds));
     const isUnlabelled = !staysWithData(service.spec);
     putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isUnlabelled }));
   }
@@ -98,8 +102,8 @@ export class ExistingVolumes {
         batch.update((tx) => {
           const record = unusedRecord(tx, volume);
           if (record?.nodeId !== nodeId || isRecordedVolume(record, instance)) return;
-          if (instance === undefined && record.formerCopies.length === 0) removeResource(tx, dataResourceName(volume));
-          else putDataRecord(tx, random, { ...record, isNew: true, check: undefined });
+          if (instance === undefined && !hasHistory(record)) removeResource(tx, dataResourceName(volume));
+          else putDataRecord(tx, random, { ...withOtherFiles(record), isNew: true, check: undefined });
         });
       }
     });
@@ -118,7 +122,7 @@ function addedVolumes(tx: ReadTransaction, { before, after }: Growth): readonly 
 
 /** Whether neither a record nor a task tells where the volume is. */
 function isUnknown(tx: ReadTransaction, volume: string): boolean {
-  const record = dataRecord(tx, volume) ?? spreadRecord(tx, volume);
+  const record = storedRecord(tx, volume);
   if (externalRecord(tx, volume)?.isShared === true) return false;
   return record === undefined && byLastUse(tasksOfVolume(tx, volume)).length === 0;
 }

@@ -1,5 +1,5 @@
 import {
-  CopyCause,
+  CopyRole,
   createdMs,
   isOnNode,
   isRunnable,
@@ -15,13 +15,12 @@ import { pinOf } from '../../../specs/data-pin.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   byLastUse,
-  copiesOf,
   copiesOn,
   dataOfTask,
   dataRecord,
   dataRecords,
+  firstRecord,
   homeName,
-  isAt,
   isOfRemovedSlot,
   localVolumesOf,
   mountsLocalVolumes,
@@ -161,9 +160,12 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
 
 /** Whether the node has a copy of the volume that is not its home, and that no command has left there. */
 function isLeftUnasked(tx: ReadTransaction, volume: string, nodeId: string): boolean {
-  if (dataRecord(tx, volume)?.nodeId === nodeId || isDeclaredAs(tx, volume, 'memory')) return false;
-  const copy = copiesOf(tx, volume).find((one) => isAt(one, { name: volume, nodeId }));
-  return copy?.isOutdated === false && copy.departure?.cause !== CopyCause.SCALING;
+  const record = dataRecord(tx, volume);
+  if (record?.nodeId === nodeId || isDeclaredAs(tx, volume, 'memory')) return false;
+  // A record follows a node that joins again to its new id, and so says nothing of the removed one.
+  if (record !== undefined && tx.get('node', nodeId) === undefined) return false;
+  const { copies } = record ?? firstRecord(tx, volume);
+  return !copies.some((copy) => copy.nodeId === nodeId && copy.role > CopyRole.CURRENT && !copy.isFound);
 }
 
 function overlapFinding(tx: ReadTransaction, service: Service): ServiceFinding {

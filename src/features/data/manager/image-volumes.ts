@@ -28,9 +28,11 @@ import {
   declaresMountAt,
   keepsImageVolumes,
   keptRecords,
-  withRecordedMounts,
   putDataRecord,
+  withHomeCopy,
   withKeptVolumes,
+  withRecordedMounts,
+  withRunOn,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 
@@ -154,7 +156,8 @@ function recordVolumes(tx: WriteTransaction, service: Service, task: Task, rando
     if (earlier !== undefined && !(isOnNode(task) && isRunnable(task))) continue;
     if (earlier !== undefined) putDataRecord(tx, random, { ...earlier, keptFor: undefined });
     const keptFor = { stack, service: nameOf(service), target };
-    putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId: task.nodeId, stack, keptFor }));
+    const record = withHomeCopy(create(DataRecordSchema, { volume, nodeId: task.nodeId, stack, keptFor }));
+    putDataRecord(tx, random, withRunOn(record, task.nodeId));
   }
 }
 

@@ -1,7 +1,7 @@
 /** Local volumes that tasks stay with: the Data service, moves, and findings. */
 export { dataFindings } from './findings.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
-export { successorWarnings } from './old-copy-rules.js';
+export { checkUndoIsNewest, successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { servicesTiedTo } from './users.js';

@@ -39,7 +39,6 @@ import { imageVolumeKeeper } from './image-volumes.js';
 import { keepOptionVolumes } from './option-volumes.js';
 import { recordAfterFailedMove, recordAfterSettling } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { recordConfirmer } from './restored-records.js';
 import { gatherSpreadVolumes, spreadOut } from './spread-volumes.js';
 import { hasLocalVolumes, needsRecords, repin } from './users.js';
 import { VolumeWorkQueue } from './volume-work-queue.js';
@@ -68,7 +67,6 @@ export class DataKeeper implements Component {
     return runTogether(signal, [
       (inner) => runReconciler((tx) => this.#begin(tx, settling), { ...this.deps, wakeUp: this.locks.released }, inner),
       (inner) => runReconciler((tx) => imageVolumeKeeper(tx, this.deps), this.deps, inner),
-      (inner) => runReconciler(() => recordConfirmer(this.deps, inner), this.deps, inner),
       (inner) => settling.run(inner),
     ]);
   }

@@ -12,6 +12,7 @@ import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
   dataRecords,
+  earlierNodesOf,
   homeName,
   isOfRemovedSlot,
   nodeTrouble,
@@ -65,7 +66,7 @@ function listed(
   lastReport: LastReport,
   backup: LastBackup | undefined,
 ): DataVolume {
-  const { volume, nodeId, earlierNodeIds } = record;
+  const { volume, nodeId } = record;
   const obstacles = obstaclesOf(tx, record, lastReport);
   const leftovers = record.movingTo === '' ? nodesWithLeftovers(record) : [];
   const copying = record.copyingTo && !record.movingTo ? [`copying to ${nodeName(tx, record.copyingTo)}`] : [];
@@ -84,7 +85,7 @@ function listed(
     services: services.map(nameOf).sort(),
     stack: ownerOf(volume, record, users) ?? '',
     ...(left && { left }),
-    earlierHostnames: earlierNodeIds.flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
+    earlierHostnames: earlierNodesOf(record).flatMap((id) => tx.get('node', id)?.description?.hostname ?? []),
     ...(lastReport.size && { sizeBytes: lastReport.size.bytes, measuredAt: timestampFromMs(lastReport.size.atMs) }),
     sizeNote: lastReport.note,
     ...backupFields(backup),

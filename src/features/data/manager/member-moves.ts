@@ -75,12 +75,21 @@ export function checkMembersOfRestore(
   lost: VolumePlaces,
   mayStopAll: boolean,
 ): void {
-  for (const { members, stops, placements } of groupsAffectedBy(tx, targets, lost)) {
-    const isWhole = mayStopAll || members.filter(isRunning).every((member) => stops.includes(member));
-    const takesMajority = !isWhole && hasMajority(members) && !hasMajorityWithout(stops, members);
-    const objection = objectionTo({ stops: takesMajority ? stops : [], placements }, members);
+  for (const group of groupsAffectedBy(tx, targets, lost)) {
+    const { members, stops, placements } = group;
+    const objection = objectionTo({ stops: !mayStopAll && takesMajority(group) ? stops : [], placements }, members);
     if (objection !== undefined) throw refusal(objectionWords(tx, 'restore', objection));
   }
+}
+
+/** Whether a restore of this volume alone is refused, because its group cannot spare the member now. */
+export function isMemberNeeded(tx: ReadTransaction, volume: string, nodeId: string): boolean {
+  return groupsAffectedBy(tx, new Map([[volume, nodeId]]), new Map()).some(takesMajority);
+}
+
+function takesMajority({ members, stops }: AffectedGroup): boolean {
+  const isWhole = members.filter(isRunning).every((member) => stops.includes(member));
+  return !isWhole && hasMajority(members) && !hasMajorityWithout(stops, members);
 }
 
 /**

@@ -22,18 +22,19 @@ import {
 } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { asideName, dataRecord, isNodeLost, nodeTrouble, replacementLoss } from '../model/index.js';
+import { asideName, dataRecord, isNodeLost, nodeTrouble, replacementLoss, type KnownCopy } from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { LiveCopy, needsAnotherPass } from './live-copy.js';
 import { canCopyLive, checkReadiness, type CopyPair } from './readiness.js';
-import { recordWhileCopying, recordAfterSettling, recordAfterSwitch, writeRecords } from './records.js';
+import { recordAfterSettling, recordAfterSwitch, recordWhileCopying, writeRecords, type KeptFiles } from './records.js';
 import { RemoteVolume, type ReportProgress } from './remote-volume.js';
 import {
-  checkSourceAndTarget,
+  changedMeanwhile,
   checkReplacement,
   checkServicesCanRun,
+  checkSourceAndTarget,
   jobUsing,
   planMove,
   withCompanions,
@@ -73,8 +74,8 @@ export class Move {
   readonly #beganMs: number;
   readonly #volumes: readonly string[];
   readonly #liveCopies = new Map<CopyPair, LiveCopy>();
-  /** The volumes whose copy on the target may be deleted, because another copy contains it. */
-  #contained: readonly string[] = [];
+  /** What the target has under the names of the volumes. */
+  #replaced: readonly KnownCopy[] = [];
   #stoppedAtMs: number | undefined;
   private readonly signal: AbortSignal;
 
@@ -105,7 +106,7 @@ export class Move {
     this.signal.throwIfAborted();
     const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
-      (record) => recordAfterSwitch(record, this.#id, asideName(record.volume, this.#beganMs), this.deps.clock.nowMs()),
+      (record) => recordAfterSwitch(record, this.#id, this.#keptFiles(record.volume), this.deps.clock.nowMs()),
       (tx) => {
         try {
           this.#checkSwitch(tx);
@@ -168,9 +169,20 @@ export class Move {
     const { copies: finder, reportLosses } = this.deps;
     const { nodeId } = this.request;
     const { copies } = await finder.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, this.signal);
-    const replaced = copies.filter((copy) => copy.nodeId === nodeId && copy.name === copy.volume);
-    this.#contained = replaced.filter(({ standing }) => standing === CopyStanding.CONTAINED).map(({ name }) => name);
-    reportLosses(replaced.flatMap((copy) => replacementLoss(copy) ?? []));
+    this.#replaced = copies.filter((copy) => copy.nodeId === nodeId && copy.name === copy.volume);
+    reportLosses(this.#replaced.flatMap((copy) => replacementLoss(copy) ?? []));
+  }
+
+  /** Whether the target's copy may be deleted, because another copy contains it. */
+  #isContained(volume: string): boolean {
+    return this.#replaced.some(({ name, standing }) => name === volume && standing === CopyStanding.CONTAINED);
+  }
+
+  /** Files in a folder of the host stay there, and are not set aside. */
+  #keptFiles(volume: string): KeptFiles | undefined {
+    const copy = this.#replaced.find(({ name, directory }) => name === volume && directory === '');
+    if (copy === undefined || this.#isContained(volume)) return undefined;
+    return { copyId: copy.id, aside: asideName(volume, this.#beganMs) };
   }
 
   #copyRequestFor({ from, source, target }: CopyPair): VolumeCopy {
@@ -178,7 +190,7 @@ export class Move {
       moveId: this.#id,
       labels: source.labels,
       replace: target.exists,
-      keepsReplaced: target.exists && !this.#contained.includes(from.volume),
+      keepsReplaced: target.exists && !this.#isContained(from.volume),
       aside: asideName(from.volume, this.#beganMs),
       stack: this.records.find(({ volume }) => volume === from.volume)?.stack ?? '',
     });
@@ -338,8 +350,4 @@ function rethrowWith(outcome: string): (cause: unknown) => never {
   return (cause) => {
     throw new SwarmError(Code.ABORTED, `${toSwarmError(cause).message}. ${outcome}`, { cause });
   };
-}
-
-function changedMeanwhile(): SwarmError {
-  return new SwarmError(Code.ABORTED, 'the volumes or their services have changed meanwhile: try again');
 }

@@ -16,11 +16,11 @@ import { membersWith, objectsIn } from '../../../specs/member-health.js';
 import { hasMajorityWithout } from '../../../specs/member-rule.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { departedMs } from '../model/found-copies.js';
 import {
   copiesOf,
   dataRecord,
   dataRecords,
+  departedMs,
   homeName,
   isNodeLost,
   nodeTrouble,

@@ -2,6 +2,8 @@ import type { MessageInitShape } from '@bufbuild/protobuf';
 import { onTestFinished, vi } from 'vitest';
 
 import {
+  CopyCause,
+  CopyRole,
   create,
   DataRecordSchema,
   Mount_Type,
@@ -17,7 +19,8 @@ import {
 import { SILENT_LOGGER } from '../../../base/index.js';
 import { SeededRandom, SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
-import { putDataRecord } from '../model/index.js';
+import { leftCopy } from '../model/copies.test-helper.js';
+import { departure, putDataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { RemoteVolume } from './remote-volume.js';
 
@@ -77,7 +80,10 @@ export class FakeNodes {
     const record = create(DataRecordSchema, {
       volume: 'pg',
       nodeId: 'w2',
-      earlierNodeIds: ['w1'],
+      copies: [
+        leftCopy('pg', 'w1', { departure: departure(CopyCause.MOVE, 1) }),
+        { id: 'moved', parentId: 'pg on w1', isComplete: true, role: CopyRole.CURRENT, nodeId: 'w2', name: 'pg' },
+      ],
       ...(fields as object),
     });
     return this.store.update((tx) => putDataRecord(tx, this.random, record));

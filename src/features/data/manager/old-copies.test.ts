@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 
 import { create, PruneDataRequestSchema } from '../../../api/index.js';
 import { NEVER, refusal } from '../../../base/index.js';
+import { leftCopy } from '../model/copies.test-helper.js';
 import { DATA_MOVE_LABEL, oldCopyLabels } from '../model/index.js';
 import { VolumeLocks } from './volume-locks.js';
 import { FakeNodes, type RecordFields } from './nodes.test-helper.js';
@@ -17,8 +18,12 @@ async function begin() {
   nodes.put('w2', ASIDE, { labels: oldCopyLabels('files', '') });
   await nodes.record({ moveId: 'm' });
   const locks = new VolumeLocks();
-  const prune = (volume: string, nodeId: string, acceptedWarning = '') =>
-    deleteOldCopy(create(PruneDataRequestSchema, { volume, nodeId, acceptedWarning }), { ...nodes.deps, locks }, NEVER);
+  const prune = (volume: string, nodeId: string, acceptedWarning = '', copyId = '') =>
+    deleteOldCopy(
+      create(PruneDataRequestSchema, { volume, nodeId, acceptedWarning, copyId }),
+      { ...nodes.deps, locks },
+      NEVER,
+    );
   return { nodes, locks, prune };
 }
 
@@ -28,6 +33,13 @@ it('deletes old copies', async () => {
   await expect(prune(ASIDE, 'w2')).rejects.toThrow('it has files');
   await prune(ASIDE, 'w2', 'it has files');
   expect(nodes.volumes).toEqual(['pg on w2']);
+});
+
+it('deletes no other copy than the one that was listed', async () => {
+  const { nodes, prune } = await begin();
+  await expect(prune('pg', 'w1', '', 'an earlier one')).rejects.toThrow('another copy has taken its place');
+  await prune('pg', 'w1', '', 'pg on w1');
+  expect(nodes.volumes).not.toContain('pg on w1');
 });
 
 it.each<[string, RecordFields]>([
@@ -77,13 +89,13 @@ it('keeps files that were set aside while the current ones may be lost', async (
 it('takes no volume without a stamp for an old copy, on a node that never had the current one', async () => {
   const { nodes, prune } = await begin();
   nodes.put('w1', 'pg');
-  await nodes.record({ earlierNodeIds: [] });
+  await nodes.record({ copies: [] });
   await expect(prune('pg', 'w1')).rejects.toThrow('it is not an old copy');
 });
 
 it('does not take the record of one node for that of a volume with the same name on another', async () => {
   const { nodes, prune } = await begin();
   nodes.put('w1', ASIDE);
-  await nodes.record({ replaced: { nodeId: 'w2', volume: ASIDE } });
+  await nodes.record({ copies: [leftCopy(ASIDE, 'w2')], undo: { copyId: `${ASIDE} on w2` } });
   await expect(prune(ASIDE, 'w1')).rejects.toThrow('no record says');
 });

@@ -1,4 +1,4 @@
-import { CopyCause, create, OldCopiesSchema, type OldCopies, type PruneDataRequest } from '../../../api/index.js';
+import { create, OldCopiesSchema, type OldCopies, type PruneDataRequest } from '../../../api/index.js';
 import { Code, compareTexts, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { by, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
@@ -7,10 +7,13 @@ import {
   dataRecord,
   dataRecords,
   dataResourceName,
+  earlierNodesOf,
   isAt,
   isVolumeName,
-  putDataRecord,
-  withFormerDeleted,
+  leftCopies,
+  putStoredRecord,
+  storedRecord,
+  withoutVolume,
   type CopyPlace,
 } from '../model/index.js';
 import { askNodes } from './ask-nodes.js';
@@ -27,7 +30,7 @@ import { RemoteVolume } from './remote-volume.js';
  */
 export function oldCopiesIn(tx: ReadTransaction, found: FoundCopies, onlyNodeId: string): OldCopies {
   const isWanted = ({ nodeId }: { readonly nodeId: string }): boolean => onlyNodeId === '' || nodeId === onlyNodeId;
-  const earlierNodeIds = new Set(dataRecords(tx).flatMap((record) => record.earlierNodeIds));
+  const earlierNodeIds = new Set(dataRecords(tx).flatMap(earlierNodesOf));
   return create(OldCopiesSchema, {
     copies: [...Map.groupBy(found.copies, ({ volume }) => volume).values()]
       .flatMap((copies) => oldCopiesAmong(tx, copies))
@@ -48,17 +51,17 @@ export function goneCopies(tx: ReadTransaction, { copies, failures }: FoundCopie
   const hasAnswered = (nodeId: string): boolean =>
     tx.get('node', nodeId) !== undefined && !failures.some((failure) => failure.nodeId === nodeId);
   return dataRecords(tx).flatMap((record) =>
-    record.formerCopies
-      .filter((former) => onlyNodeId === '' || former.nodeId === onlyNodeId)
-      .filter((former) => !former.isDeleted && hasAnswered(former.nodeId))
-      .filter((former) => byVolume.get(record.volume)?.some((copy) => isAt(copy, former)) !== true)
+    leftCopies(record)
+      .filter(({ nodeId }) => onlyNodeId === '' || nodeId === onlyNodeId)
+      .filter(({ name, nodeId }) => name !== '' && hasAnswered(nodeId))
+      .filter((left) => byVolume.get(record.volume)?.some((copy) => isAt(copy, left)) !== true)
       .map(({ name, nodeId, hostname }) => ({ name, nodeId, hostname })),
   );
 }
 
 /** Deletes an old copy. All checks are repeated, because anything may have changed while the user read the list. */
 export async function deleteOldCopy(
-  { volume: name, nodeId, acceptedWarning }: PruneDataRequest,
+  { volume: name, nodeId, acceptedWarning, copyId }: PruneDataRequest,
   deps: DataDeps & { readonly locks: VolumeLocks },
   signal: AbortSignal,
 ): Promise<void> {
@@ -82,6 +85,7 @@ export async function deleteOldCopy(
     const copies = copiesOf(tx, volume, { instances, answeredNodeIds: answers.answeredNodeIds });
     const copy = oldCopiesAmong(tx, copies).find((one) => isAt(one, place));
     if (copy === undefined) throw refusal('it is not an old copy');
+    if (copyId !== '' && copy.copyId !== copyId) throw refusal('another copy has taken its place: list them again');
     if (copy.keepReason !== '') throw refusal(copy.keepReason);
     if (copy.warning !== '' && copy.warning !== acceptedWarning) throw refusal(copy.warning);
   });
@@ -96,26 +100,24 @@ export async function deleteOldCopy(
  */
 function namesThatDecide(tx: ReadTransaction, name: string): readonly string[] {
   const volume = baseName({ name });
-  const record = name === volume ? dataRecord(tx, volume) : undefined;
-  const heirs = (record?.formerCopies ?? []).filter(
-    ({ departure, isDeleted }) => departure?.cause !== CopyCause.MOVE && !isDeleted,
-  );
+  const record = name === volume ? storedRecord(tx, volume) : undefined;
+  const heirs = (record ? leftCopies(record) : []).filter((copy) => copy.name !== '' && copy.isComplete);
   return [...new Set([name, volume, ...heirs.map((heir) => heir.name)])];
 }
 
 /** Otherwise the doctor would go on reporting a copy that somebody has removed at its engine. */
 function forgetGoneCopy(tx: WriteTransaction, place: CopyPlace, deps: DataDeps): void {
   const record = dataRecord(tx, baseName(place));
-  const isRemembered = record?.formerCopies.some((former) => isAt(former, place) && !former.isDeleted);
-  if (isRemembered !== true) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
+  const isRemembered = record !== undefined && leftCopies(record).some((copy) => isAt(copy, place));
+  if (!isRemembered) throw new SwarmError(Code.NOT_FOUND, 'its node has no such volume');
   noteDeletion(tx, place, deps);
 }
 
 function noteDeletion(tx: WriteTransaction, place: CopyPlace, { random }: DataDeps): void {
   const volume = baseName(place);
-  const record = dataRecord(tx, volume);
-  const next = record && withFormerDeleted(record, place);
-  if (next !== undefined && next !== record) putDataRecord(tx, random, next);
+  const record = storedRecord(tx, volume);
+  const copy = record && leftCopies(record).find((one) => isAt(one, place));
+  if (record !== undefined && copy !== undefined) putStoredRecord(tx, random, withoutVolume(record, copy));
   // A volume that was set aside has a record of its own if a service has mounted it.
   const hasOwnRecord = place.name !== volume && dataRecord(tx, place.name)?.nodeId === place.nodeId;
   if (hasOwnRecord) removeResource(tx, dataResourceName(place.name));

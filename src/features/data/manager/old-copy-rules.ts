@@ -1,6 +1,7 @@
 // Which copies `swarmctl data ls` shows as old ones, and which of them `swarmctl data prune` deletes.
 import {
   CopyCause,
+  CopyRole,
   CopyStanding,
   create,
   DataCopy_Kind,
@@ -8,12 +9,13 @@ import {
   nameOf,
   NAMESPACE_LABEL,
   OldCopySchema,
+  shownNodeName,
   VolumeTrouble,
   type DataCopy,
   type DataRecord,
   type OldCopy,
 } from '../../../api/index.js';
-import { argv, commandLine, type Argv } from '../../../base/index.js';
+import { argv, commandLine, listOf, refusal, type Argv } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
@@ -23,18 +25,19 @@ import {
   isAt,
   isIntactCurrent,
   isMoving,
-  isStampAhead,
+  isOvertaken,
   judgeDeletion,
-  lossOf,
+  lossesOfCopies,
   moveTarget,
   movingWord,
   nodeTrouble,
   OLD_COPY_LABEL,
   servicesOf,
+  silentNodes,
   type CopyPlace,
   type KnownCopy,
 } from '../model/index.js';
-import { nodeName, withCompanions } from './rules.js';
+import { withCompanions } from './rules.js';
 
 /** What the rules need to know about the volume of a copy. */
 interface VolumeFacts {
@@ -81,23 +84,50 @@ export function successorWarnings(
 ): readonly string[] {
   const own = copies.filter((copy) => copy.volume === volume);
   const target = own.find((copy) => isAt(copy, chosen));
-  const successor = own.find(({ predecessorId }) => predecessorId !== undefined);
-  const command = successor && returnCommand(tx, successor);
-  if (successor?.predecessorId !== undefined && command !== undefined) {
-    const fact = `${successor.hostname} has newer files of ${volume} than ${nodeName(tx, successor.predecessorId)}`;
-    return successor === target ? [] : [`${fact}: to continue on that copy instead, run ${commandLine(command)}`];
+  const successors = own.filter(({ predecessor }) => predecessor !== undefined);
+  if (successors.length > 0) return successors.flatMap((copy) => (copy === target ? [] : successorText(tx, copy)));
+  return target === undefined || !isOvertaken(target.entry) ? [] : [overtakenText(target)];
+}
+
+/**
+ * Refuses an undo whose files are, or may be, older than others that the swarm has not known of since it was restored.
+ * The user has asked for what the last restore has replaced, and has taken that for the newest files.
+ */
+export function checkUndoIsNewest(tx: ReadTransaction, volume: string, copies: readonly KnownCopy[]): void {
+  const own = copies.filter((copy) => copy.volume === volume);
+  const target = own.find(({ isUndoTarget }) => isUndoTarget);
+  if (target === undefined) return;
+  const older = target.kind === DataCopy_Kind.VOLUME && returnCommand(tx, { ...target, isUndoTarget: false });
+  const anyway = older ? `. To use the older files all the same, run ${commandLine(older)}` : '';
+  const successor = own.find(({ predecessor }) => predecessor?.id === target.id);
+  if (successor !== undefined) {
+    const prune = commandLine(argv`swarmctl data prune ${successor.name} --node ${successor.hostname}`);
+    throw refusal(successorText(tx, successor) + (anyway || `. If you do not need it, first run ${prune}`));
   }
-  const record = dataRecord(tx, volume);
-  if (record === undefined || target?.instance === undefined || !isStampAhead(record, target.instance)) return [];
-  const { movedTo } = target.instance;
-  return [`${volume} on ${target.hostname} is outdated by a copy on ${movedTo}, and lacks what was written there`];
+  const silent = listOf(silentNodes(tx).map(shownNodeName));
+  if (silent === '' || !(isOvertaken(target.entry) || target.entry.isUnconfirmed)) return;
+  const doubt = isOvertaken(target.entry)
+    ? overtakenText(target)
+    : `the swarm was restored, and ${silent} may have newer files of volume ${volume}`;
+  throw refusal(`${doubt}: first bring back or remove ${silent}${anyway}`);
+}
+
+function overtakenText({ name, hostname, entry }: KnownCopy): string {
+  return `${name} on ${hostname} is outdated by a copy on ${entry.overtakenBy}, and lacks what was written there`;
+}
+
+function successorText(tx: ReadTransaction, successor: KnownCopy): string {
+  const { volume, hostname, predecessor } = successor;
+  const fact = `${hostname} has newer files of ${volume} than ${predecessor?.hostname}`;
+  const command = returnCommand(tx, successor);
+  return command === undefined ? fact : `${fact}: to continue on that copy instead, run ${commandLine(command)}`;
 }
 
 function isOldCopy(copy: KnownCopy, { record, hasCurrent }: VolumeFacts): boolean {
   const { standing, isSeen, isOutdated, departure, instance } = copy;
   if (!isSeen || standing === CopyStanding.CURRENT) return false;
   // The successor of the recorded copy is the one that tasks should use.
-  if (copy.predecessorId !== undefined) return copy.predecessorId !== record?.nodeId;
+  if (copy.predecessor !== undefined) return copy.predecessor.role !== CopyRole.CURRENT;
   if (isOutdated || departure?.cause !== CopyCause.UNKNOWN) return true;
   // Only its name ties it to the volume. It may be a replica's, or belong to somebody else.
   if (instance === undefined || instance.hasDriver) return false;
@@ -111,9 +141,10 @@ function describe(tx: ReadTransaction, copy: KnownCopy, facts: VolumeFacts): Old
   const doubt = lastCopyDoubt(tx, copy, facts) ?? ownerDoubt(tx, copy);
   const command = wasLeftWithItsWrites(copy) ? returnCommand(tx, copy) : undefined;
   const advice = command && { text: 'to return to it', command: commandLine(command) };
-  const loss = lossOf(copy, DataLoss_Fate.DELETED, 'will be deleted', advice);
+  const [loss] = lossesOfCopies([copy], () => ({ fate: DataLoss_Fate.DELETED, outcome: 'will be deleted', advice }));
   const holds = standing === CopyStanding.OWN_WRITES ? `it has ${content}, and no other copy has` : `it has ${content}`;
   return create(OldCopySchema, {
+    copyId: copy.id,
     name,
     nodeId,
     hostname,
@@ -170,7 +201,7 @@ function ownerDoubt(tx: ReadTransaction, copy: KnownCopy): string | undefined {
   if (isAside && dataRecord(tx, name) !== undefined) return 'a service has mounted it, and may have written to it';
   const isOfSwarm = isAside
     ? isUndoTarget || instance?.labels[OLD_COPY_LABEL] !== undefined
-    : isOutdated || departure?.cause === CopyCause.SCALING || copy.predecessorId !== undefined;
+    : isOutdated || departure?.cause === CopyCause.SCALING || copy.predecessor !== undefined;
   const otherWrites = departure?.cause === CopyCause.OTHER_WRITER ? 'some' : 'none';
   const verdict = judgeDeletion({ origin: isOfSwarm ? 'given' : 'unknown', otherWrites });
   return verdict.action === 'delete' ? undefined : verdict.reason;

@@ -5,6 +5,7 @@ import {
   dataRecord,
   dataRecords,
   dataResourceName,
+  earlierNodesOf,
   isMoving,
   isOnEachNode,
   mountsVolume,
@@ -66,5 +67,5 @@ function followsGroup(tx: ReadTransaction, volume: string): boolean {
   const elsewhere = [...new Set(servicesGroupedWith(tx, servicesOf(tx, [volume])).flatMap(volumePatterns))]
     .flatMap((other) => dataRecord(tx, other) ?? [])
     .filter((record) => record.nodeId !== nodeId);
-  return elsewhere.some(({ earlierNodeIds }) => earlierNodeIds[0] === nodeId || !isDeclaredAs(tx, volume, 'bound'));
+  return elsewhere.some((record) => earlierNodesOf(record)[0] === nodeId || !isDeclaredAs(tx, volume, 'bound'));
 }

@@ -1,14 +1,16 @@
-import { CopyCause, type DataRecord } from '../../../api/index.js';
+import type { DataRecord } from '../../../api/index.js';
 import { by, type Batch } from '../../../store/index.js';
-import { departure, moveTarget, putDataRecord, withCurrentDeparted, withFormerAt } from '../model/index.js';
+import {
+  copyAt,
+  moveTarget,
+  putDataRecord,
+  withCopy,
+  withMovedTo,
+  withoutVolume,
+  withSetAside,
+} from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { hasLocalVolumes, repin } from './users.js';
-
-/** Number of earlier nodes that a record remembers. */
-const EARLIER_MAX = 8;
-
-/** No doubt remains about a node that a user has chosen. */
-const CHOSEN = { isTentative: false, isUnconfirmed: false, rivalHostname: '' };
 
 /**
  * Writes the records in one transaction, and then updates the services' constraints for the nodes of their volumes.
@@ -28,11 +30,7 @@ export function writeRecords(batch: Batch, records: readonly DataRecord[], { ran
  */
 export function recordWhileCopying(record: DataRecord, nodeId: string): DataRecord {
   const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId])];
-  // `untoldNodeIds` are the earlier nodes that have yet to be told that their volume is outdated. If the target is an
-  // earlier node, it is listed again, because the move replaces its volume together with the volume's stamp, the file
-  // that says so.
-  const untoldNodeIds = record.earlierNodeIds.filter((id) => id === nodeId || record.untoldNodeIds.includes(id));
-  return { ...record, copyingTo: nodeId, unsettledNodeIds, untoldNodeIds };
+  return { ...record, copyingTo: nodeId, unsettledNodeIds };
 }
 
 /**
@@ -40,37 +38,43 @@ export function recordWhileCopying(record: DataRecord, nodeId: string): DataReco
  * `unsettledNodeIds`, because they may have something to clean up.
  */
 export function recordAfterFailedMove(record: DataRecord): DataRecord {
-  const { nodeId, earlierNodeIds } = record;
-  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, moveTarget(record), nodeId])];
-  // All earlier nodes are told again that their volumes are outdated, because the move's target may be one of them. To
-  // undo the move, the target creates its volume again from the saved files. That volume has no stamp, and so nothing
-  // marks it as outdated any more.
-  return { ...record, movingTo: '', copyingTo: '', unsettledNodeIds, untoldNodeIds: earlierNodeIds };
+  const nodeId = moveTarget(record);
+  const unsettledNodeIds = [...new Set([...record.unsettledNodeIds, nodeId, record.nodeId])];
+  // To undo the move, the target creates its volume again from the saved files. That volume has no stamp, and so
+  // nothing marks it as outdated any more.
+  const untold = withCopy(record, copyAt(record, { nodeId, name: record.volume }), { toldId: '' });
+  return { ...untold, movingTo: '', copyingTo: '', unsettledNodeIds };
+}
+
+/** The files that the target of a move has under the volume's name, and keeps. */
+export interface KeptFiles {
+  readonly copyId: string;
+  /** The volume that gets them. */
+  readonly aside: string;
 }
 
 /**
  * Returns the record for the moment when a move's copy is complete. It names the target as the volume's node, and has
  * `arriving` set until the target confirms that it keeps the copy.
- * @param aside the volume that gets the files which the target had under the name, if they are kept.
  */
-export function recordAfterSwitch(record: DataRecord, moveId: string, aside: string, nowMs: number): DataRecord {
-  const { volume, movingTo } = record;
-  const cleared = withFormerAt(record, { nodeId: movingTo, name: volume }, { nodeId: movingTo, name: aside });
-  const left = withCurrentDeparted({ ...cleared, lineId: record.lineId || moveId }, departure(CopyCause.MOVE, nowMs));
-  const moved = recordAfterAssigning(left, movingTo);
-  return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, movingTo] };
+export function recordAfterSwitch(
+  record: DataRecord,
+  moveId: string,
+  kept: KeptFiles | undefined,
+  nowMs: number,
+): DataRecord {
+  const { volume: name, movingTo: nodeId } = record;
+  const replaced = copyAt(record, { nodeId, name });
+  const rest = replaced?.id === kept?.copyId ? record : withoutVolume(record, replaced);
+  const cleared = kept === undefined ? rest : withSetAside(rest, nodeId, kept.aside);
+  const moved = recordAfterAssigning(withMovedTo(cleared, nodeId, nowMs), nodeId);
+  return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, nodeId] };
 }
 
-/**
- * Returns the record with another node. The previous node is added to `earlierNodeIds`, and to the nodes that have yet
- * to be told that their copy is outdated.
- * @param others further nodes whose volume of this name is outdated from now on.
- */
-export function recordAfterAssigning(record: DataRecord, nodeId: string, others: readonly string[] = []): DataRecord {
-  const earlier = new Set([record.nodeId, ...others, ...record.earlierNodeIds]);
-  const earlierNodeIds = [...earlier].filter((id) => id !== nodeId && id !== '').slice(0, EARLIER_MAX);
-  const unchecked = { check: undefined, isNew: false, untoldNodeIds: earlierNodeIds, ...CHOSEN };
-  return recordAfterSettling({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '', earlierNodeIds }, nodeId);
+/** Returns the record with the node of its new current copy, which has yet to be checked. */
+export function recordAfterAssigning(record: DataRecord, nodeId: string): DataRecord {
+  const unchecked = { check: undefined, isNew: false, isTentative: false };
+  return recordAfterSettling({ ...record, ...unchecked, nodeId, movingTo: '', copyingTo: '' }, nodeId);
 }
 
 /** Returns the record for the time after this node has kept or undone the copy of a move. */

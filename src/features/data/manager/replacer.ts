@@ -3,12 +3,12 @@ import {
   containerOfSpec,
   CopyCause,
   create,
-  DataRecordSchema,
   isOnNode,
   isRunnable,
-  ReplacedFilesSchema,
   stackOf,
+  UndoSchema,
   type DataRecord,
+  type Departure,
   type Replacement,
   type VolumeReport,
   type VolumeSight,
@@ -19,10 +19,13 @@ import { removeResource, type ReadTransaction, type WriteTransaction } from '../
 import {
   byLastUse,
   checkOf,
+  copyAt,
   dataRecord,
   dataResourceName,
   departure,
   DIRECTORY_LABEL,
+  firstRecord,
+  homeCopy,
   isMoving,
   isNodeLost,
   lastServer,
@@ -32,11 +35,16 @@ import {
   tasksOfVolume,
   volumeUsers,
   wasRemoved,
-  withCurrentDeparted,
-  withFormerAt,
+  withCopy,
+  withCurrentAt,
+  withHomeCopy,
+  withHomeRejoined,
   withLastUse,
+  withLeftOn,
   withOtherFiles,
-  withUndoCopy,
+  withOutdatedOn,
+  withoutVolume,
+  withSetAside,
   withUses,
   type KnownCopy,
 } from '../model/index.js';
@@ -48,7 +56,7 @@ import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
-import { beingChangedError, checkNoStrayTask, checkServicesCanRun, nodeName, obstaclesOn } from './rules.js';
+import { beingChangedError, checkNoStrayTask, checkServicesCanRun, obstaclesOn } from './rules.js';
 import { evict, liveTasksOf } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
@@ -176,7 +184,7 @@ export class Replacer {
       if (record !== undefined && isMoving(record)) throw beingChangedError(record);
       if ((record?.nodeId ?? '') !== homeId)
         throw finalRefusal(`volume ${volume} has been assigned to another node meanwhile`);
-      const current = record ?? create(DataRecordSchema, { volume, nodeId, isNew: true });
+      const current = record ?? { ...firstRecord(tx, volume), nodeId, isNew: true };
       putDataRecord(tx, this.deps.random, { ...current, restoreId, arriving: true });
     }
     this.checkTargets(tx, replacements);
@@ -285,29 +293,36 @@ function replaced(
   { sight, hasAside }: SwapResult,
   nowMs: number,
 ): DataRecord {
-  const { volume, homeId, nodeId, aside } = arrival;
-  const record = dataRecord(tx, volume) ?? create(DataRecordSchema, { volume });
-  const hasChangedNode = leavesHome(arrival);
-  // If the volume was recreated, an undo returns to that one, whose stamp the record does not know.
-  const stampId = wasRemoved(record) ? '' : (checkOf(record)?.stampId ?? '');
-  const old = hasChangedNode
-    ? { nodeId: homeId, hostname: record.hostname, volume, stampId }
-    : { nodeId, hostname: tx.get('node', nodeId)?.description?.hostname ?? '', volume: aside };
-  const used = byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId);
-  const next = withUndoCopy({
-    ...recordAfterAssigning(withFormerCopies(tx, record, arrival, hasAside, nowMs), nodeId, used),
+  const { volume, nodeId, origin, backupMs } = arrival;
+  const record = dataRecord(tx, volume) ?? withHomeCopy({ ...firstRecord(tx, volume), nodeId });
+  const why = withLastUse(
+    tx,
+    volume,
+    departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs),
+  );
+  const before = withHomeAsFound(record, arrival);
+  // If tasks have used other copies in spite of a record, those may be the newest, and are not marked.
+  const used = arrival.homeId === '' ? byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId) : [];
+  // An undo returns to the home even if that has no copy, for the sake of the volumes that are mounted with this one.
+  const leavesNoCopy = leavesHome(arrival) && (wasRemoved(record) || arrival.isHomeEmpty);
+  const switched = withArrival(
+    before,
+    arrival,
+    { sight, hasAside },
+    leavesNoCopy ? departure(why.cause, undefined) : why,
+  );
+  const undo = create(UndoSchema, { copyId: homeCopy(before)?.id ?? '', restoreId, server: lastServer(record) });
+  const next = {
+    ...recordAfterAssigning(withOutdatedOn(switched, used), nodeId),
     restoreId: '',
     isNew: true,
-    replaced:
-      hasChangedNode || hasAside
-        ? create(ReplacedFilesSchema, { ...old, restoreId, server: lastServer(record) })
-        : undefined,
-  });
+    undo: leavesHome(arrival) || hasAside ? undo : undefined,
+  };
   const checked = sight === undefined ? next : withCheckResult(next, sight);
-  const earlier = record.replaced?.server;
+  const earlier = record.undo?.server;
   // Files from a backup leave the record's `uses` unchanged. After a dump they are computed from scratch, and after an
   // undo from the database server's mount before the last restore.
-  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[arrival.origin];
+  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[origin];
   return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }
 
@@ -316,32 +331,27 @@ function leavesHome({ homeId, nodeId, isHomeRejoined }: Replacement): boolean {
   return homeId !== '' && homeId !== nodeId && !isHomeRejoined;
 }
 
+/** Notes what has become of the current copy. Its stamp does not outlast a swap, so the list keeps its mark. */
+function withHomeAsFound(record: DataRecord, { nodeId, isHomeRejoined }: Replacement): DataRecord {
+  const marked = withCopy(record, homeCopy(record), { overtakenBy: checkOf(record)?.movedTo ?? '' });
+  const placed = isHomeRejoined && nodeId !== record.nodeId ? withHomeRejoined(marked, nodeId) : marked;
+  return wasRemoved(record) ? withOtherFiles(placed) : placed;
+}
+
 /** Notes which copy becomes the current one, and where the others are after the swap. */
-function withFormerCopies(
-  tx: ReadTransaction,
+function withArrival(
   record: DataRecord,
   arrival: Arrival,
-  hasAside: boolean,
-  nowMs: number,
+  { sight, hasAside }: SwapResult,
+  why: Departure,
 ): DataRecord {
-  const { volume, nodeId, incoming, aside, origin, backupMs } = arrival;
-  const why = withLastUse(
-    tx,
-    volume,
-    departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs),
-  );
-  const asidePlace = { nodeId, name: aside, hostname: nodeName(tx, nodeId) };
-  const arriving = { nodeId, name: incoming || volume };
-  if (leavesHome(arrival)) {
-    const leavesNoCopy = wasRemoved(record) || arrival.isHomeEmpty;
-    const left = withOtherFiles(leavesNoCopy ? record : withCurrentDeparted(record, why), arriving);
-    return incoming === '' ? left : withFormerAt(left, { nodeId, name: volume }, asidePlace);
-  }
-  // Without incoming files, the tasks continue on what they had, unless that is gone.
-  if (incoming === '' && !wasRemoved(record)) return record;
-  // The files of a volume that was recreated do not descend from any former copy.
-  const replacedFiles = wasRemoved(record) ? withOtherFiles(record, undefined) : record;
-  return withOtherFiles(hasAside ? withCurrentDeparted(replacedFiles, why, asidePlace) : record, arriving);
+  const { volume, nodeId, incoming, aside } = arrival;
+  // Without incoming files, the tasks continue on what that node has.
+  if (incoming === '' && !leavesHome(arrival)) return record;
+  const left = withLeftOn(record, record.nodeId, why);
+  const isFree = incoming === '' ? sight?.exists === false : !hasAside;
+  const rest = isFree ? withoutVolume(left, copyAt(left, { nodeId, name: volume })) : left;
+  return withCurrentAt(hasAside ? withSetAside(rest, nodeId, aside) : rest, { nodeId, name: incoming || volume });
 }
 
 /** The labels that the engine would give the volume if a task created it. */

@@ -253,6 +253,10 @@ export function nodeName(tx: ReadTransaction, nodeId: string): string {
   return tx.get('node', nodeId)?.description?.hostname || nodeId;
 }
 
+export function changedMeanwhile(): SwarmError {
+  return new SwarmError(Code.ABORTED, 'the volumes or their services have changed meanwhile: try again');
+}
+
 function beingMovedError(volume: string): SwarmError {
   return refusal(`volume ${volume} is being moved: wait until that has ended (swarmctl data ls)`);
 }

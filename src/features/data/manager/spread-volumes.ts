@@ -1,39 +1,46 @@
 import {
+  CopyCause,
   create,
   DataRecordSchema,
   nodeName,
   TaskState,
   taskState,
+  type Copy,
   type DataRecord,
   type Service,
-  type SpreadRecord,
 } from '../../../api/index.js';
 import { by, removeResource, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import {
   asksForRecord,
   byLastUse,
   copiedVolumes,
+  currentCopies,
   dataRecord,
   dataResourceName,
+  departure,
   externalRecord,
   homeOfSpread,
   isLasting,
   isMoving,
+  lastNodesOf,
   livesApart,
   localVolumesOf,
   mayHaveCopies,
   moveTarget,
   nodesUsing,
-  noteCopies,
   outgrowsRecord,
-  recordAfterScaling,
+  putSpreadRecord,
   removeSpreadRecord,
+  replicaNodesOf,
   servicesOf,
-  spreadRecordFor,
+  spreadRecord,
   spreadRecords,
   staysWithData,
   tasksOfVolume,
   volumePatterns,
+  withLeftOn,
+  withReplicasOn,
+  withRunOn,
 } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { writeRecords } from './records.js';
@@ -42,10 +49,10 @@ import { evict } from './users.js';
 type Deps = Pick<DataDeps, 'random' | 'clock'>;
 
 /**
- * Once tasks have to run on several nodes, each node needs its own volume. This replaces the data records that the swarm
- * has made by itself by spread records, and notes the nodes of the service's replicas there.
+ * Once tasks have to run on several nodes, each node needs its own volume. This turns the data records that the swarm
+ * has made by itself into spread records, and notes there which copies the replicas use.
  */
-export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: Deps): void {
+export function spreadOut(tx: WriteTransaction, serviceId: string, { random, clock }: Deps): void {
   const service = tx.get('service', serviceId);
   if (service === undefined) return;
   for (const volume of volumePatterns(service)) {
@@ -55,12 +62,30 @@ export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: D
     if (users.some(({ spec }) => staysWithData(spec))) continue;
     if (!outgrowsRecord(service, record) && !isNeededElsewhere(tx, volume, record.nodeId)) continue;
     removeResource(tx, dataResourceName(volume));
-    spreadRecords.put(tx, random, spreadRecordFor(record));
+    putSpreadRecord(tx, random, record);
   }
   for (const volume of copiedVolumes(service)) {
     if (dataRecord(tx, volume) !== undefined || externalRecord(tx, volume)?.isShared === true) continue;
-    noteCopies(tx, random, volume, nodesBySlot(tx, serviceId, volume));
+    const record = spreadRecord(tx, volume) ?? create(DataRecordSchema, { volume });
+    const next = withUseOfReplicas(tx, record, serviceId, clock.nowMs());
+    if (next !== record) putSpreadRecord(tx, random, next);
   }
+}
+
+/** Makes current the copies on which the service's replicas have started, and leaves those that have lost theirs. */
+function withUseOfReplicas(tx: ReadTransaction, record: DataRecord, serviceId: string, nowMs: number): DataRecord {
+  const [used, known] = [lastNodesOf(tx, record.volume), replicaNodesOf(record)];
+  const started = nodesBySlot(tx, serviceId, record.volume).filter((id) => used.has(id) || !known.includes(id));
+  const next = started.reduce(withRunOn, withReplicasOn(record, started));
+  // A copy does not lose its replica while none has a node, nor before it has had one.
+  const unused = currentCopies(next).filter(({ nodeId, hasRun }) => used.size > 0 && hasRun && !used.has(nodeId));
+  return withoutReplicas(tx, next, unused, nowMs);
+}
+
+/** No replica returns to a removed node. */
+function withoutReplicas(tx: ReadTransaction, record: DataRecord, copies: readonly Copy[], nowMs: number): DataRecord {
+  const why = departure(CopyCause.SCALING, nowMs);
+  return copies.reduce((next, { nodeId }) => withLeftOn(next, nodeId, tx.get('node', nodeId) && why), record);
 }
 
 /**
@@ -68,7 +93,7 @@ export function spreadOut(tx: WriteTransaction, serviceId: string, { random }: D
  * node than the volume's home is replaced.
  */
 export function gatherSpreadVolumes(batch: Batch, deps: Deps): void {
-  for (const spread of batch.update(spreadRecords.all)) {
+  for (const spread of batch.update(spreadRecords)) {
     const { volume } = spread;
     const next = batch.update((tx) => recordAfterSpreading(tx, spread, deps.clock.nowMs()));
     if (next === 'still spread') continue;
@@ -82,10 +107,10 @@ export function gatherSpreadVolumes(batch: Batch, deps: Deps): void {
 
 function recordAfterSpreading(
   tx: ReadTransaction,
-  spread: SpreadRecord,
+  spread: DataRecord,
   nowMs: number,
 ): DataRecord | 'none' | 'still spread' {
-  const { volume, single } = spread;
+  const { volume, copies } = spread;
   // A user has assigned the volume to a node.
   if (dataRecord(tx, volume) !== undefined) return 'none';
   const [inUse, ...alsoInUse] = nodesUsing(tx, volume);
@@ -93,28 +118,18 @@ function recordAfterSpreading(
   const isLabelled = services.some(({ spec }) => staysWithData(spec));
   // Several nodes are in use until the orchestrator has removed the other replicas.
   if (alsoInUse.length > 0 || (!isLabelled && hasSeveralCopies(tx, volume, services))) return 'still spread';
-  const isWanted = services.length === 0 ? single !== undefined : services.some((one) => asksForRecord(one, volume));
-  const nodes = spread.nodeIds.flatMap((id) => tx.get('node', id) ?? []);
+  const isWanted = services.length === 0 ? spread.nodeId !== '' : services.some((one) => asksForRecord(one, volume));
+  const nodes = replicaNodesOf(spread).flatMap((id) => tx.get('node', id) ?? []);
   const home = homeOfSpread(spread, (id) => tx.get('node', id));
   // The home may have joined again with a new id.
-  const likeliest = nodes.find((node) => nodeName(node) === single?.hostname) ?? nodes[0];
+  const likeliest = nodes.find((node) => nodeName(node) === spread.hostname) ?? nodes[0];
   const nodeId = home ?? inUse ?? likeliest?.id;
   if (!isWanted || nodeId === undefined) return 'none';
   if (!isLabelled && isNeededElsewhere(tx, volume, nodeId)) return 'still spread';
-  const base = (home !== undefined && single) || create(DataRecordSchema, { volume, nodeId, isNew: true });
-  // Replicas have used the copies on these nodes, so they must not be marked as outdated.
-  const unused = (ids: readonly string[]): string[] => ids.filter((id) => !spread.nodeIds.includes(id));
-  const record: DataRecord = {
-    ...base,
-    isUnlabelled: true,
-    // The volume may have been made anew while no record protected it.
-    check: undefined,
-    earlierNodeIds: unused(base.earlierNodeIds),
-    untoldNodeIds: unused(base.untoldNodeIds),
-  };
-  return nodes
-    .filter(({ id }) => id !== nodeId)
-    .reduce((result, node) => recordAfterScaling(result, node.id, nodeName(node), nowMs), record);
+  const base = home === undefined ? create(DataRecordSchema, { volume, nodeId, isNew: true, copies }) : spread;
+  const others = currentCopies(base).filter((copy) => copy.nodeId !== nodeId);
+  // The volume may have been made anew while no record protected it.
+  return { ...withoutReplicas(tx, base, others, nowMs), isUnlabelled: true, check: undefined };
 }
 
 /** Whether a service has several tasks, or services have last used different copies, even if one of them waits now. */

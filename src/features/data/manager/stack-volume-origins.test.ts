@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 
 import { create, DataRecordSchema, NAMESPACE_LABEL, NodeVolumeSchema, VolumeTrouble } from '../../../api/index.js';
 import { PREVIEW_LABEL } from '../../../specs/labels.js';
+import { leftCopy } from '../model/copies.test-helper.js';
 import { DATA_MOVE_LABEL } from '../model/index.js';
 import { originOf } from './stack-volume-origins.js';
 
@@ -18,6 +19,8 @@ interface Case {
   readonly record?: MessageInitShape<typeof DataRecordSchema> | 'none';
   readonly projectNodeId?: string;
 }
+
+const replacedOn = (node: string) => ({ copies: [leftCopy(ASIDE, node)], undo: { copyId: `${ASIDE} on ${node}` } });
 
 // prettier-ignore
 it.each<[string, Case, string]>([
@@ -42,13 +45,14 @@ it.each<[string, Case, string]>([
   ['it has another stamp', { stampId: '', record: { check: { nodeId: 'home', stampId: 's' } } }, 'unknown'],
   ['it has the recorded stamp', { stampId: 's', record: { check: { nodeId: 'home', stampId: 's' } } }, 'given'],
   ['it was seen to be gone', { record: { check: { nodeId: 'home', trouble: VolumeTrouble.MISSING } } }, 'unknown'],
-  ['the record names it as replaced', { name: ASIDE, record: { replaced: { nodeId: 'home', volume: ASIDE } } }, 'made'],
-  ['it names one of another node', { name: ASIDE, record: { replaced: { nodeId: 'x', volume: ASIDE } } }, 'unknown'],
+  ['the record names it as replaced', { name: ASIDE, record: replacedOn('home') }, 'made'],
+  ['it names one of another node', { name: ASIDE, record: replacedOn('x') }, 'unknown'],
 ])('tells the origin of a volume if %s', (_, given, origin) => {
   const { name = 'app_pg', nodeId = 'home', labels = {}, stampId, projectNodeId } = given;
   const copy = { ...create(NodeVolumeSchema, { name, labels, ...(stampId !== undefined && { stampId }) }), nodeId };
   const record = create(DataRecordSchema, given.record === 'none' ? {} : given.record);
-  Object.assign(record, { volume: name, nodeId: 'home', earlierNodeIds: ['earlier'], stack: record.stack || 'app' });
+  const copies = [leftCopy(name, 'earlier'), ...record.copies];
+  Object.assign(record, { volume: name, nodeId: 'home', copies, stack: record.stack || 'app' });
   expect(originOf(copy, { stack: 'app', record: given.record === 'none' ? undefined : record, projectNodeId })).toBe(
     origin,
   );

@@ -4,12 +4,15 @@ import {
   baseName,
   checkOf,
   DATA_MOVE_LABEL,
+  earlierNodesOf,
+  isAt,
   nodesLeftByScaling,
   OLD_COPY_LABEL,
   OLD_COPY_STACK_LABEL,
   RESTORE_ASIDE_CONTENT,
-  type DeletionFacts,
+  undoCopy,
   wasRemoved,
+  type DeletionFacts,
   type VolumeInstance,
 } from '../model/index.js';
 
@@ -42,7 +45,7 @@ export function originOf(copy: VolumeInstance, records: VolumeRecords): Origin {
   }
   // On a node that the record does not know, even the stack's label proves nothing. It may be from an earlier stack of
   // the same name, whose volumes were handed back to Compose.
-  const knownNodeIds = [record.nodeId, ...record.earlierNodeIds, ...nodesLeftByScaling(record)];
+  const knownNodeIds = [record.nodeId, ...earlierNodesOf(record), ...nodesLeftByScaling(record)];
   if (!knownNodeIds.includes(copy.nodeId)) return 'unknown';
   if (isMadeByTask) return 'made';
   if (isReplaced(copy, record)) return 'unknown';
@@ -74,6 +77,7 @@ function isReplaced({ nodeId, stampId }: VolumeInstance, record: DataRecord): bo
  * were kept precisely since something else had written to them.
  */
 function isOwnLeftover({ name, nodeId, labels }: VolumeInstance, { stack, record }: VolumeRecords): boolean {
-  if (record?.replaced?.volume === name && record.replaced.nodeId === nodeId) return true;
+  const replaced = undoCopy(record);
+  if (replaced !== undefined && isAt(replaced, { name, nodeId })) return true;
   return labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT && labels[OLD_COPY_STACK_LABEL] === stack;
 }

@@ -14,6 +14,7 @@ import {
   COPY_LABEL,
   dataRecord,
   DIRECTORY_LABEL,
+  earlierNodesOf,
   isExternal,
   slotOfVolume,
   volumePattern,
@@ -89,7 +90,7 @@ export function isFormerFolder(
   { hasDriver, directory, nodeId }: VolumeInstance,
   record: DataRecord | undefined,
 ): boolean {
-  return hasDriver && directory !== '' && record?.earlierNodeIds.includes(nodeId) === true;
+  return hasDriver && directory !== '' && record !== undefined && earlierNodesOf(record).includes(nodeId);
 }
 
 /**

@@ -19,6 +19,7 @@ import {
   dataRecord,
   dataRecords,
   dataResourceName,
+  earlierNodesOf,
   isVolumeName,
   judgeDeletion,
   localVolumesOf,
@@ -199,7 +200,7 @@ function entryOf({ name, nodeId, keepReason: reason }: JudgedCopy): StackVolume 
 
 /** The ids of the record's node and of the other nodes whose copies its tasks have used. */
 export function nodesIn(record: DataRecord | undefined): readonly string[] {
-  return record === undefined ? [] : [record.nodeId, ...record.earlierNodeIds, ...nodesLeftByScaling(record)];
+  return record === undefined ? [] : [record.nodeId, ...earlierNodesOf(record), ...nodesLeftByScaling(record)];
 }
 
 /** The services of the stack, without the runs of cron jobs and one-off commands. */

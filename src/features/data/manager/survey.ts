@@ -151,6 +151,6 @@ function noteOf({ presence, measurement, inspecting, measuring }: Entry): string
  * The key of a volume's cached answers. It changes with a move, a `data assign`, a restore and the volume's first task,
  * so that older answers are dropped.
  */
-function keyOf({ volume, nodeId, moveId, isNew, replaced }: DataRecord): string {
-  return [volume, nodeId, moveId, isNew, replaced?.restoreId].join(' ');
+function keyOf({ volume, nodeId, moveId, isNew, undo }: DataRecord): string {
+  return [volume, nodeId, moveId, isNew, undo?.restoreId].join(' ');
 }

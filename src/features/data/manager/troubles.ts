@@ -9,7 +9,7 @@ import {
   type Finding,
   type Task,
 } from '../../../api/index.js';
-import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
+import { argv, listOf, remedy, type Argv, type Remedy } from '../../../base/index.js';
 import { DATA_KEEP_LABEL } from '../../../specs/labels.js';
 import { hasMajority, membersWith, objectsIn } from '../../../specs/member-health.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
@@ -19,6 +19,7 @@ import {
   copiesOfTask,
   dataOfTask,
   dataRecords,
+  homeCopy,
   homeName,
   isLatestDirectory,
   isNodeLost,
@@ -27,8 +28,9 @@ import {
   needsCopyOnEachNode,
   nodeTrouble,
   rejoinedAs,
+  rivalsOf,
   servicesOf,
-  spreadRecord,
+  spreadNodesOf,
   type VolumeUsers,
 } from '../model/index.js';
 import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
@@ -130,7 +132,7 @@ export function strandedFindingId(nodeId: string): string {
 /** For a replica that waits for a node with its own copy of a volume. */
 function copyRemedy(tx: ReadTransaction, task: Task): Remedy | undefined {
   const [node] = localVolumesOf(task)
-    .flatMap((volume) => spreadRecord(tx, volume)?.nodeIds ?? [])
+    .flatMap((volume) => spreadNodesOf(tx, volume))
     .flatMap((id) => tx.get('node', id) ?? [])
     .filter((one) => nodeTrouble(one) !== undefined && copiesOfTask(tx, { ...task, nodeId: one.id }).length > 0);
   if (node === undefined || task.nodeId !== '') return undefined;
@@ -211,16 +213,16 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
 
 /** For a record from a backup of the swarm. Only the user knows which of the two copies is the newer one. */
 function rivalTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefined {
-  const { volume, rivalHostname } = record;
-  if (rivalHostname === '') return undefined;
+  const { volume } = record;
+  const hostnames = rivalsOf(record, homeCopy(record)).map(({ hostname }) => hostname);
+  if (hostnames.length === 0) return undefined;
   const home = homeName(record, tx.get('node', record.nodeId));
   return {
     code: 'data-outdated',
-    what: `volume ${volume} on ${home} may be outdated, because tasks have also used a copy on ${rivalHostname}`,
+    what: `volume ${volume} on ${home} may be outdated, because tasks have also used a copy on ${listOf(hostnames)}`,
     why: 'the backup from which the swarm was restored does not know that copy; no task starts until you choose',
     ...remedy(
-      `to continue with the files on ${rivalHostname}:`,
-      assignCommand(tx, volume, rivalHostname),
+      ...hostnames.map((name) => remedy(`to continue with the files on ${name}:`, assignCommand(tx, volume, name))),
       `to continue with those on ${home}:`,
       assignCommand(tx, volume, home),
     ),

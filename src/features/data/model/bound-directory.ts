@@ -1,31 +1,9 @@
 // The volume of a project's folder may be bound to a directory of its node. `docker volume rm` leaves the files in that
-// directory, but the node no longer knows of them. So the volume's record remembers the directory.
-import {
-  BoundDirectorySchema,
-  create,
-  DataCopy_Kind,
-  DataLoss_Fate,
-  type DataCopy,
-  type DataLoss,
-  type DataRecord,
-} from '../../../api/index.js';
+// directory, but the node no longer knows of them. So the list of copies remembers the directory.
+import { DataCopy_Kind, DataLoss_Fate, type DataCopy, type DataLoss } from '../../../api/index.js';
 import { argv, commandLine, type Argv } from '../../../base/index.js';
 import { lossOf } from './copy-losses.js';
 import { DIRECTORY_LABEL } from './labels.js';
-
-/** Linux's PATH_MAX. A node reports the path, and the record stores it. */
-const PATH_LENGTH_MAX = 4_096;
-
-/**
- * Notes where the files are that the volume's tasks use.
- * @param path the directory to which the recorded node has bound the volume; empty if the engine keeps its files.
- */
-export function withBoundDirectory(record: DataRecord, path: string): DataRecord {
-  const { nodeId, boundDirectory } = record;
-  if (path.startsWith('/') && path.length < PATH_LENGTH_MAX)
-    return { ...record, boundDirectory: create(BoundDirectorySchema, { nodeId, path }) };
-  return boundDirectory === undefined ? record : { ...record, boundDirectory: { ...boundDirectory, isOutdated: true } };
-}
 
 /** What a restore or an assignment of these copies' volumes leaves behind in directories of the hosts. */
 export function lossesOfDirectories(copies: readonly DataCopy[]): readonly DataLoss[] {

@@ -8,12 +8,15 @@ import {
   DataLossSchema,
   minuteText,
   msFromTimestamp,
+  type Copy,
   type DataCopy,
   type DataLoss,
   type Departure,
 } from '../../../api/index.js';
+import { withLossId } from '../../../specs/losses.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { dataRecord } from './data-records.js';
+import { currentCopies } from './copy-list.js';
+import { storedRecord } from './data-records.js';
 import { RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
 
 const CONTENTS: Readonly<Record<CopyCause, string>> = {
@@ -83,9 +86,41 @@ export function whenNodeReturns(tx: ReadTransaction, ...copies: readonly DataCop
   return `when ${[...new Set(returns)].sort().join(' and ')}`;
 }
 
-/** The state for the id of a loss that is about a volume. It changes whenever the volume gets another place or other files. */
+/** What a change does to one copy. */
+export interface Consequence {
+  readonly fate: DataLoss_Fate;
+  /** As for {@link lossOf}. */
+  readonly outcome: string;
+  readonly advice?: LossAdvice | undefined;
+  /** What the id of the loss depends on besides the copy, such as a target. Undefined if no request has to name it. */
+  readonly request?: string | undefined;
+}
+
+/**
+ * What a change loses: each copy that it affects, and that no other copy contains. The id of a loss is made of the
+ * copy's, so a consent fits no later copy in that place.
+ */
+export function lossesOfCopies<T extends DataCopy & { readonly entry: Copy }>(
+  copies: readonly T[],
+  consequenceOf: (copy: T) => Consequence | undefined,
+): DataLoss[] {
+  return copies.flatMap((copy) => {
+    const consequence = consequenceOf(copy);
+    if (consequence === undefined) return [];
+    const { fate, outcome, advice, request } = consequence;
+    const loss = lossOf(copy, fate, outcome, advice);
+    if (loss === undefined) return [];
+    return request === undefined ? loss : withLossId(loss, `${stateOfCopy(copy.entry)} ${request}`);
+  });
+}
+
+/** The state for the id of a loss that is about a whole volume. It changes whenever tasks get other files. */
 export function stateOfVolume(tx: ReadTransaction, volume: string): string {
-  const { nodeId = '', formerCopies = [] } = dataRecord(tx, volume) ?? {};
-  const departures = formerCopies.map((former) => `${former.nodeId} ${msFromTimestamp(former.departure?.at)}`);
-  return [nodeId, ...departures.sort()].join();
+  const record = storedRecord(tx, volume);
+  return record === undefined ? '' : currentCopies(record).map(stateOfCopy).join();
+}
+
+/** A volume that is deleted with its record, and made again, gets the same first id. Its stamp differs. */
+function stateOfCopy({ id, nodeId, stampId }: Copy): string {
+  return `${id} ${nodeId} ${stampId}`;
 }

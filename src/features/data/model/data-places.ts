@@ -10,13 +10,13 @@ import {
   type Node,
   type Resource,
   type Service,
-  type SpreadRecord,
   type Task,
 } from '../../../api/index.js';
 import { argv, commandLine, type Random } from '../../../base/index.js';
 import { runOf } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type WriteTransaction } from '../../../store/index.js';
+import { replicaNodesOf } from './copy-list.js';
 import { DATA_KIND, dataRecordIn, homeName, isMoving, movingWord, nodeTrouble, rejoinedAs } from './data-record.js';
 import { byLastUse, dataOfTask, putDataRecord, recordVolume, servicesOf, tasksOfVolume } from './data-records.js';
 import { externalRecords } from './external-records.js';
@@ -28,7 +28,7 @@ import {
   staysWithData,
   volumePatterns,
 } from './local-volumes.js';
-import { homeOfSpread, livesApart, outgrowsRecord, spreadRecordFor, spreadRecords } from './spread-records.js';
+import { homeOfSpread, livesApart, outgrowsRecord, recordInSpread, spreadResources } from './spread-records.js';
 import { allowsNode, asksForRecord, isCacheOf, isLasting, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
@@ -59,7 +59,7 @@ export class DataPlaces {
    */
   ignoresStoppingTasks = false;
   readonly #records = new Map<string, DataRecord>();
-  readonly #spread = new Map<string, SpreadRecord>();
+  readonly #spread = new Map<string, { readonly record: DataRecord; readonly nodeIds: readonly string[] }>();
   readonly #external = new Map<string, ExternalRecord>();
   /** The services that have local volumes, by id. */
   readonly #services = new Map<string, Service>();
@@ -80,9 +80,9 @@ export class DataPlaces {
 
   /** Applies a change of a resource in the store. Those of other features are ignored. */
   update(resource: Resource, isGone: boolean): void {
-    const spread = spreadRecords.recordIn(resource);
+    const spread = spreadResources.recordIn(resource);
     if (spread !== undefined && isGone) this.#spread.delete(spread.volume);
-    else if (spread !== undefined) this.#spread.set(spread.volume, spread);
+    else if (spread !== undefined) this.#spreadOut(recordInSpread(spread));
     const external = externalRecords.recordIn(resource);
     if (external !== undefined && isGone) this.#external.delete(external.volume);
     else if (external !== undefined) this.#external.set(external.volume, external);
@@ -114,15 +114,19 @@ export class DataPlaces {
       if (isCacheOf(users, volume)) this.#records.delete(volume);
       else if (outgrowsRecord(service, record) || (home !== undefined && livesApart(service, users, home, nodes))) {
         this.#records.delete(volume);
-        this.#spread.set(volume, spreadRecordFor(record));
+        this.#spreadOut(record);
       }
     }
     for (const volume of volumePatterns(service)) {
-      const home = homeOfSpread(this.#spread.get(volume), (id) => this.nodeOf(id)?.node);
+      const home = homeOfSpread(this.#spread.get(volume)?.record, (id) => this.nodeOf(id)?.node);
       const users = home === undefined ? [] : this.#usersOf(volume);
       const isAlone = users.filter(isLasting).length === 1 && !users.some((user) => mayHaveCopies(user, volume));
       if (home !== undefined && isAlone && asksForRecord(service, volume)) this.assume(volume, home);
     }
+  }
+
+  #spreadOut(record: DataRecord): void {
+    this.#spread.set(record.volume, { record, nodeIds: replicaNodesOf(record) });
   }
 
   #usersOf(volume: string): readonly Service[] {
@@ -258,7 +262,7 @@ export function claimData(tx: WriteTransaction, task: Task, nodeId: string, rand
     // A stock leader lets tasks start unchecked.
     const hasRun = byLastUse(tasksOfVolume(tx, record.volume)).length > 0;
     if (hasRun) putDataRecord(tx, random, { ...record, isTentative: false });
-    else if (record.nodeId !== nodeId) putDataRecord(tx, random, { ...record, nodeId });
+    else if (record.nodeId !== nodeId) putDataRecord(tx, random, { ...record, nodeId, copies: [] });
   }
   // Volumes that earlier tasks have used are recorded first, on the node of those tasks. If that is another node, the
   // task is refused below, before its new volumes are recorded on this node.

@@ -14,6 +14,7 @@ import {
   type Resource,
   type VolumeCheck,
 } from '../../../api/index.js';
+import { withHomeCopy, withinLimits } from './copy-changes.js';
 
 /** Kind of the resources that say on which node a local volume is. */
 export const DATA_KIND = 'com.swarmkit.data';
@@ -22,10 +23,22 @@ export function dataResourceName(volume: string): string {
   return `${DATA_KIND}/${withCaseKept(volume)}`;
 }
 
-/** `dataResource` wraps a data record in the resource that stores it. */
-export const { resourceOf: dataResource } = recordKind(DATA_KIND, DataRecordSchema, ({ volume }) => ({
-  name: dataResourceName(volume),
-}));
+const { resourceOf } = recordKind(DATA_KIND, DataRecordSchema, ({ volume }) => ({ name: dataResourceName(volume) }));
+
+/** Wraps a data record in the resource that stores it. The copy on its node is then the current one of its list. */
+export function dataResource(record: DataRecord): Resource {
+  return resourceOf(withHomeCopy(record));
+}
+
+/** The record as it is stored: within its limits, and with the host names that messages need after a node is removed. */
+export function forStorage(record: DataRecord, nodeOf: (id: string) => Node | undefined): DataRecord {
+  const named = <T extends Pick<DataRecord, 'nodeId' | 'hostname'>>(one: T): T => ({
+    ...one,
+    hostname: nodeOf(one.nodeId)?.description?.hostname ?? one.hostname,
+  });
+  const limited = withinLimits(record);
+  return { ...named(limited), copies: limited.copies.map(named) };
+}
 
 /**
  * Reads the data record from a resource. Users can overwrite resources, so the content may be unreadable. The result is

@@ -14,7 +14,8 @@ import type { Random } from '../../../base/index.js';
 import { CRON_LABEL, CRON_OF_LABEL } from '../../../specs/labels.js';
 import { runsSwarmd, stockManagers } from '../../../specs/node-programs.js';
 import { by, putResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
-import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, nodeTrouble } from './data-record.js';
+import { withCurrentAt, withHomeCopy, withLeftOn, withRunOn } from './copy-changes.js';
+import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, forStorage, nodeTrouble } from './data-record.js';
 import { externalRecord } from './external-records.js';
 import { isPlainService } from './kept-volumes.js';
 import {
@@ -27,7 +28,7 @@ import {
   storageIn,
   volumePatterns,
 } from './local-volumes.js';
-import { spreadRecord } from './spread-records.js';
+import { putSpreadRecord, spreadNodesOf, spreadRecord } from './spread-records.js';
 import { hasCopyOnEachNode, isSpread, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
 
 const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for swarmctl data' };
@@ -49,10 +50,53 @@ export function dataOfTask(tx: ReadTransaction, task: Task): readonly DataRecord
   return localVolumesOf(task).flatMap((volume) => dataRecord(tx, volume) ?? []);
 }
 
-/** Stores a record with the current host name of its node, which messages need after the node is removed. */
 export function putDataRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
-  const hostname = tx.get('node', record.nodeId)?.description?.hostname ?? record.hostname;
-  putResource(tx, random, KIND, dataResource({ ...record, hostname }));
+  putResource(tx, random, KIND, dataResource(forStorage(withHomeCopy(record), (id) => tx.get('node', id))));
+}
+
+/** The record that has the volume's list of copies, whether or not the volume is spread. */
+export function storedRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
+  return dataRecord(tx, volume) ?? spreadRecord(tx, volume);
+}
+
+/** Stores a change of the result of {@link storedRecord}. */
+export function putStoredRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
+  (dataRecord(tx, record.volume) === undefined ? putSpreadRecord : putDataRecord)(tx, random, record);
+}
+
+/**
+ * A record without a node, for a volume that has no data record. It has the list of a spread volume. Any other list
+ * begins with the nodes on which tasks have used the volume.
+ */
+export function firstRecord(tx: ReadTransaction, volume: string): DataRecord {
+  const empty = create(DataRecordSchema, { volume });
+  const spread = spreadRecord(tx, volume);
+  if (spread !== undefined) return { ...empty, copies: spread.copies };
+  const tasks = tasksOfReplicas(tx, volume);
+  const lastNodeIds = lastNodesOf(tx, volume);
+  const earlier = [...new Set(tasks.map(({ nodeId }) => nodeId))].filter((id) => !lastNodeIds.has(id));
+  return [...lastNodeIds].reduce(
+    (record, nodeId) => {
+      const next = withCurrentAt(record, { nodeId, name: volume });
+      const hasRun = tasks.some((task) => task.nodeId === nodeId && taskState(task) >= TaskState.RUNNING);
+      return hasRun ? withRunOn(next, nodeId) : next;
+    },
+    earlier.reduce((record, nodeId) => withLeftOn(record, nodeId), empty),
+  );
+}
+
+/** The nodes on which tasks use the volume. The last task of each replica counts, so a stopped one keeps its copy. */
+export function lastNodesOf(tx: ReadTransaction, volume: string): ReadonlySet<string> {
+  const tasks = tasksOfReplicas(tx, volume);
+  const replicas = Map.groupBy(tasks, ({ serviceId, slot, nodeId }) => `${serviceId} ${slot === 0n ? nodeId : slot}`);
+  return new Set([...nodesUsing(tx, volume), ...[...replicas.values()].flatMap(([last]) => last?.nodeId ?? [])]);
+}
+
+/** The tasks that may have written to the volume, the last one first. */
+function tasksOfReplicas(tx: ReadTransaction, volume: string): readonly Task[] {
+  return byLastUse(tasksOfVolume(tx, volume)).filter(
+    ({ desiredState, jobIteration }) => desiredState < TaskState.REMOVE && jobIteration === undefined,
+  );
 }
 
 /**
@@ -76,7 +120,7 @@ export function recordVolume(tx: WriteTransaction, random: Random, volume: strin
   if (nodeId === undefined) return;
   // Only our own nodes report that the volume exists before a task writes to it.
   const isTentative = isUnlabelled && lastNodeId === undefined && runsSwarmd(tx.get('node', nodeId) ?? {});
-  putDataRecord(tx, random, create(DataRecordSchema, { volume, nodeId, isNew: true, isUnlabelled, isTentative }));
+  putDataRecord(tx, random, { ...firstRecord(tx, volume), nodeId, isNew: true, isUnlabelled, isTentative });
 }
 
 /**
@@ -93,7 +137,7 @@ export function copiesOfTask(tx: ReadTransaction, task: Task): readonly string[]
   const service = tx.get('service', task.serviceId);
   if (service === undefined) return [];
   return localVolumesOf(task).filter(
-    (volume) => spreadRecord(tx, volume)?.nodeIds.includes(task.nodeId) === true && staysWithVolume(service, volume),
+    (volume) => spreadNodesOf(tx, volume).includes(task.nodeId) && staysWithVolume(service, volume),
   );
 }
 

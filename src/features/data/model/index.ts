@@ -1,6 +1,9 @@
 export * from './bound-directory.js';
 export * from './copies.js';
+export * from './copy-changes.js';
+export * from './copy-list.js';
 export * from './copy-losses.js';
+export * from './copy-reports.js';
 export * from './data-label.js';
 export * from './data-record.js';
 export * from './data-records.js';
@@ -10,7 +13,6 @@ export * from './deletion.js';
 export * from './directory-mounts.js';
 export * from './external-records.js';
 export * from './foreseen-servers.js';
-export * from './former-copies.js';
 export * from './image-mounts.js';
 export * from './kept-volumes.js';
 export * from './labels.js';

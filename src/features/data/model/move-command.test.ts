@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
 
-import { create, DataRecordSchema, NodeSchema } from '../../../api/index.js';
+import { CopyRole, create, DataRecordSchema, NodeSchema } from '../../../api/index.js';
 import { abilityLabels, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
+import { leftCopy } from './copies.test-helper.js';
 import { moveCommand, replaceableOn } from './move-command.js';
 
-const LEFT = { earlierNodeIds: ['n1'] };
-const PRUNED = { ...LEFT, formerCopies: [{ nodeId: 'n1', name: 'cache', isDeleted: true }] };
+const LEFT = { copies: [leftCopy('cache', 'n1')] };
+const PRUNED = { copies: [leftCopy('cache', 'n1', { role: CopyRole.GONE })] };
 
 it.each([
   ['has an old copy', LEFT, 'pg cache --to n1 --replace'],

@@ -2,7 +2,7 @@
 import type { DataRecord, Node } from '../../../api/index.js';
 import { argv, type Argv } from '../../../base/index.js';
 import { runsSwarmd } from '../../../specs/node-programs.js';
-import { isAt } from './former-copies.js';
+import { copyAt } from './copy-list.js';
 
 /**
  * @param to the node's name. Without one, the user has to choose a node.
@@ -20,9 +20,7 @@ export function moveCommand(volumes: readonly string[], to = 'NODE', replaced: r
  */
 export function replaceableOn(node: Node | undefined, records: readonly DataRecord[]): readonly string[] {
   if (node === undefined || !runsSwarmd(node)) return [];
-  const hasOldCopy = (record: DataRecord): boolean => {
-    const former = record.formerCopies.find((copy) => isAt(copy, { nodeId: node.id, name: record.volume }));
-    return former === undefined ? record.earlierNodeIds.includes(node.id) : !former.isDeleted;
-  };
+  const hasOldCopy = (record: DataRecord): boolean =>
+    node.id !== record.nodeId && copyAt(record, { nodeId: node.id, name: record.volume })?.isFound === false;
   return records.filter(hasOldCopy).map(({ volume }) => volume);
 }

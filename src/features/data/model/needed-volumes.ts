@@ -1,6 +1,7 @@
 import { nameOf } from '../../../api/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { earlierNodesOf } from './copy-list.js';
 import { dataRecord } from './data-records.js';
 import { usersOfVolume } from './volume-users.js';
 
@@ -12,7 +13,7 @@ export function serviceNeeding(tx: ReadTransaction, volume: string, nodeId: stri
   const record = dataRecord(tx, volume);
   const isUnrelatedCopy =
     record !== undefined &&
-    ![record.nodeId, record.movingTo, record.copyingTo, ...record.earlierNodeIds].includes(nodeId);
+    ![record.nodeId, record.movingTo, record.copyingTo, ...earlierNodesOf(record)].includes(nodeId);
   if (isUnrelatedCopy) return '';
 
   const users = [...usersOfVolume(tx, volume).of(volume), ...tx.find('service', by.mountSource(volume))];

@@ -5,7 +5,7 @@ import {
   type Departure,
   type NodeVolume,
 } from '../../../api/index.js';
-import { departure } from './former-copies.js';
+import { departure } from './copy-list.js';
 import { OLD_COPY_LABEL, OLD_COPY_STACK_LABEL } from './labels.js';
 
 export { OLD_COPY_LABEL };

@@ -28,7 +28,11 @@ export interface CopySights {
   readonly instances: readonly VolumeInstance[];
   /** The nodes that have listed their volumes, and so have no others. */
   readonly answeredNodeIds: ReadonlySet<string>;
+  /** The copies whose stamps may have got their marks only after their nodes have answered. */
+  readonly untoldIds?: ReadonlySet<string>;
 }
+
+export const NO_SIGHTS: CopySights = { instances: [], answeredNodeIds: new Set() };
 
 /**
  * The volume's name without the suffix that restores and moves give to their extra volumes. For example, it is

@@ -1,9 +1,9 @@
 // If tasks on several nodes mount one name, each node has its own copy of the volume. A data record would tie them all to
-// one node. So for that time, a spread record takes its place. It remembers the nodes with copies, to which replicas
-// return, and the data record, to whose node a single replica returns.
+// one node. So for that time, the record is stored as another kind of resource. Its list has the copies to which
+// replicas return, and its node is the one to which a single replica returns.
 import {
-  CopyCause,
   create,
+  DataRecordSchema,
   SpreadRecordSchema,
   withCaseKept,
   type DataRecord,
@@ -14,38 +14,49 @@ import {
 import type { Random } from '../../../base/index.js';
 import { fellowMembers } from '../../../specs/members.js';
 import { resourceKind, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { withCurrentAt } from './copy-changes.js';
+import { currentCopies, nodesLeftByScaling, replicaNodesOf } from './copy-list.js';
+import { forStorage } from './data-record.js';
 import { isPerSlot, volumePatterns } from './local-volumes.js';
 import { allowsNode, hasCopyOnEachNode, isLasting, mayHaveCopies } from './staying-volumes.js';
 
 export const SPREAD_KIND = 'com.swarmkit.data.spread';
 
-/** The most nodes that a record remembers, so that it stays small. */
+/** The most current copies that a record has, so that it stays small. */
 const NODES_MAX = 64;
 
 const KIND = { name: SPREAD_KIND, description: 'The nodes of local volumes that each replica has its own copy of' };
 
 /** The keys of this kind are the results of `withCaseKept`. */
-export const spreadRecords = resourceKind(KIND, SpreadRecordSchema, ({ volume }) => withCaseKept(volume));
+export const spreadResources = resourceKind(KIND, SpreadRecordSchema, ({ volume }) => withCaseKept(volume));
 
-export function spreadRecord(tx: ReadTransaction, volume: string): SpreadRecord | undefined {
-  return spreadRecords.get(tx, withCaseKept(volume));
+/** The data record that a resource of this kind holds. */
+export function recordInSpread({ volume, single }: SpreadRecord): DataRecord {
+  return { ...(single ?? create(DataRecordSchema)), volume };
+}
+
+export function spreadRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
+  const spread = spreadResources.get(tx, withCaseKept(volume));
+  return spread && recordInSpread(spread);
+}
+
+export function spreadRecords(tx: ReadTransaction): readonly DataRecord[] {
+  return spreadResources.all(tx).map(recordInSpread);
+}
+
+export function putSpreadRecord(tx: WriteTransaction, random: Random, record: DataRecord): void {
+  const single = forStorage(record, (id) => tx.get('node', id));
+  spreadResources.put(tx, random, create(SpreadRecordSchema, { volume: record.volume, single }));
 }
 
 export function removeSpreadRecord(tx: WriteTransaction, volume: string): void {
-  spreadRecords.remove(tx, withCaseKept(volume));
+  spreadResources.remove(tx, withCaseKept(volume));
 }
 
-/** The spread record that takes the place of a data record. */
-export function spreadRecordFor(single: DataRecord): SpreadRecord {
-  const nodeIds = [...new Set([single.nodeId, ...nodesLeftByScaling(single)])];
-  return create(SpreadRecordSchema, { volume: single.volume, nodeIds, single });
-}
-
-/** The nodes on which removed replicas have left their copies of the volume. */
-export function nodesLeftByScaling({ formerCopies }: DataRecord): readonly string[] {
-  return formerCopies
-    .filter(({ departure, isDeleted }) => departure?.cause === CopyCause.SCALING && !isDeleted)
-    .map(({ nodeId }) => nodeId);
+/** The nodes that have a replica's copy of the volume, with the oldest copy first. Empty unless it is spread. */
+export function spreadNodesOf(tx: ReadTransaction, volume: string): readonly string[] {
+  const record = spreadRecord(tx, volume);
+  return record === undefined ? [] : replicaNodesOf(record);
 }
 
 /**
@@ -70,20 +81,21 @@ export function livesApart(service: Service, others: readonly Service[], home: N
   return !allowsNode(service, home) && nodes.some((node) => allowsNode(service, node));
 }
 
-/** Notes that these nodes have a copy of the volume. */
-export function noteCopies(tx: WriteTransaction, random: Random, volume: string, nodeIds: readonly string[]): void {
-  const record = spreadRecord(tx, volume) ?? create(SpreadRecordSchema, { volume });
-  const known = record.nodeIds.filter((id) => tx.get('node', id) !== undefined);
-  const all = [...new Set([...known, ...nodeIds])].slice(0, NODES_MAX);
-  if (all.length > known.length) spreadRecords.put(tx, random, { ...record, nodeIds: all });
+/** Notes that replicas use the copies on these nodes. */
+export function withReplicasOn(record: DataRecord, nodeIds: readonly string[]): DataRecord {
+  return nodeIds.reduce(
+    (next, nodeId) =>
+      currentCopies(next).length < NODES_MAX ? withCurrentAt(next, { nodeId, name: record.volume }) : next,
+    record,
+  );
 }
 
 /** The node that had the volume's only copy before the service was scaled up. Undefined if it has been removed. */
 export function homeOfSpread(
-  record: SpreadRecord | undefined,
+  record: DataRecord | undefined,
   nodeOf: (id: string) => Node | undefined,
 ): string | undefined {
-  return record?.single && nodeOf(record.single.nodeId)?.id;
+  return record && nodeOf(record.nodeId)?.id;
 }
 
 /** The orchestrator's `FirstNodeRule`: the node with the first copy of the service's volumes. */
@@ -91,6 +103,6 @@ export function firstNodeOf(tx: ReadTransaction, service: Service): { nodeId: st
   const volumes = volumePatterns(service).filter((pattern) => !isPerSlot(pattern));
   const records = volumes.flatMap((volume) => spreadRecord(tx, volume) ?? []);
   const [home] = records.flatMap((record) => homeOfSpread(record, (id) => tx.get('node', id)) ?? []);
-  const nodeId = home ?? records[0]?.nodeIds[0];
+  const nodeId = home ?? (records[0] && replicaNodesOf(records[0])[0]);
   return nodeId === undefined ? undefined : { nodeId, isHome: home !== undefined };
 }

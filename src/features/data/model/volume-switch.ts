@@ -1,5 +1,6 @@
 import { containerOfSpec, Mount_Type, nameOf, type Service, type StoreSnapshot } from '../../../api/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
+import { earlierNodesOf } from './copy-list.js';
 import { DATA_KIND, dataRecordIn, nodeTrouble } from './data-record.js';
 import { byLastUse } from './data-records.js';
 import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
@@ -57,7 +58,7 @@ export function outdatedFolder(current: Service, spec: Service['spec'], { resour
   for (const { source: volume, target } of container?.mounts ?? []) {
     const isFolder = container?.labels[FOLDERS_LABEL]?.split(',').includes(volume);
     const bind = isFolder && bound.find((one) => one.target === target);
-    const hasMoved = records.some((record) => record.volume === volume && record.earlierNodeIds.length > 0);
+    const hasMoved = records.some((record) => record.volume === volume && earlierNodesOf(record).length > 0);
     if (bind && hasMoved)
       return `${nameOf(current)} would use ${bind.source} again, but those files have moved on in volume ${volume}`;
   }

@@ -16,6 +16,7 @@ import {
 import {
   dataRecord,
   directoryMounts,
+  homeCopy,
   lossOf,
   writtenDirectories,
   type DirectoryMount,
@@ -70,8 +71,8 @@ function staysInUse(
   node: Node,
 ): boolean {
   const directoryOf = (volume: string): string => {
-    const { nodeId, boundDirectory: bound } = dataRecord(tx, volume) ?? {};
-    return nodeId === node.id && bound?.nodeId === node.id && !bound.isOutdated ? bound.path : '';
+    const record = dataRecord(tx, volume);
+    return record?.nodeId === node.id ? (homeCopy(record)?.directory ?? '') : '';
   };
   // A mount of a parent directory may show the same files at the same path.
   const leadsThere = (mount: DirectoryMount): boolean =>

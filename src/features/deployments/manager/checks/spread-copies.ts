@@ -20,6 +20,7 @@ import {
   localVolumesOf,
   nodesLeftByScaling,
   nodeTrouble,
+  spreadNodesOf,
   spreadRecord,
   spreadVolumes,
   volumePatterns,
@@ -105,7 +106,7 @@ function secondCopy(
   const service = nameOf(next);
   const [record, spread] = [dataRecord(tx, volume), spreadRecord(tx, volume)];
   const begins = !spreadVolumes(old).includes(volume);
-  const others = record === undefined ? (spread?.nodeIds ?? []) : nodesLeftByScaling(record);
+  const others = record === undefined ? spreadNodesOf(tx, volume) : nodesLeftByScaling(record);
   const only = `only replicas of ${service} on ${nodeName(home)} would have the files of volume ${volume}`;
   if (others.some((id) => id !== home.id))
     return begins
@@ -113,7 +114,7 @@ function secondCopy(
       : [];
   const leavesHome = after === undefined ? begins : [...after].some((id) => id !== home.id);
   // A record without uses is a deployment's claim on one of the copies that the nodes have, and there may be others.
-  const single = record ?? spread?.single;
+  const single = record ?? spread;
   const hasFiles =
     (single?.isNew === false && single.uses.length > 0) ||
     byLastUse(facts.tasks).some((task) => localVolumesOf(task).includes(volume));
@@ -147,7 +148,7 @@ function lossOnNode(
   before: ReadonlySet<string>,
 ): DataLoss | undefined {
   const service = nameOf(next);
-  const known = spreadRecord(change.tx, volume)?.nodeIds ?? [];
+  const known = spreadNodesOf(change.tx, volume);
   // New replicas go to nodes with copies. If other nodes have copies too, they may not choose this one.
   const isUndoneByScaling = replicasOf(next) < replicasOf(old) && known.every((id) => before.has(id));
   const command = commandLine(argv`swarmctl service scale ${`${service}=${replicasOf(old)}`}`);
