@@ -7,7 +7,7 @@ export const SIMULATORS = {
   snapshots: { seeds: 30, about: 'managers that all go back to disk snapshots of different times' },
   histories: { seeds: 846, about: 'every case in which managers with an old state meet the others' },
   scenario: { seeds: 100, about: 'one manager under random operators and faults' },
-  upgrades: { seeds: 20, about: 'managers of release 0.1.0 that are upgraded one at a time' },
+  upgrades: { seeds: 20, about: 'managers of the previous release that are upgraded one at a time' },
   rollouts: { seeds: 100, about: 'updates and jobs with random settings' },
   automation: { seeds: 50, about: 'cron jobs, changed secrets and stacks that go back' },
   mistakes: { seeds: 100, about: 'a user who makes mistakes and corrects them' },
