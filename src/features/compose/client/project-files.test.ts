@@ -117,6 +117,8 @@ it('makes no new configs of a folder in a swarm without stock nodes', () => {
   expect(namesOf('shop/init', beside)).toHaveLength(2);
   const configs = [{ configName: 'shop_file.init', target: { case: 'file', value: { name: '/t/1.sql' } } }];
   expect(namesOf('shop/init', deployed({ configs }))).toHaveLength(2);
+  const mounts = [{ type: Mount_Type.BIND, source: '/srv/shop/init', target: '/t', readonly: true }];
+  expect(namesOf('shop/init', deployed({ mounts }))).toHaveLength(2);
 });
 
 it("refuses a volume whose device is in the project, and leaves the node's paths alone", () => {

@@ -1,4 +1,5 @@
 import { posix, relative } from 'node:path';
+import { Mount_Type } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { isStock } from '../../../specs/node-programs.js';
@@ -113,8 +114,8 @@ function filesToSend(bind: FileBind, facts: FileFacts, remarks: Remarks): readon
 
 /**
  * Whether a bind mount is read-only, and small enough to become configs. A folder becomes a volume instead, unless it is
- * deployed as configs already, or the swarm has a stock node, which cannot fill one. A config cannot be empty, so with an
- * empty file it does so even then, unless a stock manager prevents a volume.
+ * deployed as configs or as a bind mount already, or the swarm has a stock node, which cannot fill one. A config cannot
+ * be empty, so with an empty file it does so even then, unless a stock manager prevents a volume.
  */
 export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checkout: Checkout): boolean {
   const { read_only, source = '' } = bind.mount;
@@ -122,10 +123,17 @@ export function fitsInConfigs(bind: FileBind, deployTarget: DeployTarget, checko
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   const mayLeaveOut = isDeployedAsConfigs(bind, deployTarget) || !managersRunSwarmd(deployTarget);
   const isFile = files[0]?.path === '';
-  if (!isFile && !mayLeaveOut && !deployTarget.nodes.some(isStock)) return false;
+  if (!isFile && !mayLeaveOut && !isDeployedAsBind(bind, deployTarget) && !deployTarget.nodes.some(isStock))
+    return false;
   const fits = ({ isPlain, size, path }: FoundFile): boolean =>
     isPlain && size <= FILE_BYTES_MAX && (size > 0 || mayLeaveOut || PLACEHOLDER.test(path));
   return bytes > 0 && bytes <= FOLDER_BYTES_MAX && files.length <= FOLDER_FILES_MAX && files.every(fits);
+}
+
+/** Such a mount becomes no volume, because the node's directory may have data. It would never get this checkout's files. */
+function isDeployedAsBind({ namedService, mount }: FileBind, deployTarget: DeployTarget): boolean {
+  const mounts = deployedContainer(namedService, deployTarget)?.mounts ?? [];
+  return mounts.some(({ type, target }) => type === Mount_Type.BIND && target === mount.target);
 }
 
 /** Whether the deployed service has configs in place of this bind mount. */
