@@ -18,9 +18,9 @@ const POLLING = { timeout: 90_000, interval: 500 };
 const QUICK = { update_config: { monitor: '1ms' }, restart_policy: { delay: '100ms' } };
 const APP = { image: 'busybox', command: ['sh', '-c', 'trap exit TERM; sleep 9999 & wait'], deploy: QUICK };
 
-function spread(replicas: number, data: object = {}): object {
+function spread(replicas: number, data: object = {}, target = '/data'): object {
   const deploy = { ...QUICK, replicas, placement: { max_replicas_per_node: 1 } };
-  return { services: { app: { ...APP, volumes: ['data:/data'], deploy } }, volumes: { data } };
+  return { services: { app: { ...APP, volumes: [`data:${target}`], deploy } }, volumes: { data } };
 }
 
 function withFolder(folders?: object): object {
@@ -105,7 +105,7 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
     }
     await run(home, 'swarmctl service scale kv_app=2');
     expect(await inTask('kv_app.2', 'ls /data')).toBe('docker\nswarmctl\n');
-    await run(home, 'swarmctl stack rm kv');
+    await run(home, 'swarmctl stack rm kv --volumes --yes');
   });
 
   it('find the volumes that the nodes have without a record', LONG, async () => {
@@ -154,7 +154,7 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
     );
     await inTask('old_app.1', 'touch /data/row');
     for (const directory of [`${base}/code/blog`, await checkout(file)]) {
-      expect(await run(directory, 'swarmctl --context prod stack deploy old --yes')).not.toContain('EMPTY');
+      expect(await run(directory, 'swarmctl --context prod stack deploy old --yes', 1)).toContain(`name: ${misnamed}`);
       expect(await inTask('old_app.1', 'ls /data')).toBe('row\n');
     }
     await Promise.all(['blog', 'old'].map((stack) => run(home, `swarmctl stack rm ${stack}`)));
@@ -162,14 +162,15 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
 
   it('keep their backups when they are scaled down while a node is down', LONG, async () => {
     const labels = { 'com.swarmkit.backup': '0 0 29 2 *', 'com.swarmkit.backup.test': 'off' };
-    const file = (replicas: number) => spread(replicas, { name: 'spool-{{.Task.Slot}}', labels });
+    // With the path of the removed stacks, it would look like one of them under a new name.
+    const file = (replicas: number) => spread(replicas, { name: 'spool-{{.Task.Slot}}', labels }, '/spool');
     await Promise.all([fill(w2, 'spool-1'), fill(m1, 'spool-2'), fill(w1, 'spool-3')]);
     const directory = await checkout(file(3));
     await writeFile(`${directory}/restic.env`, `RESTIC_REPOSITORY=${repository.url}\nRESTIC_PASSWORD=secret\n`);
     await run(directory, 'swarmctl stack deploy mail --yes');
     await w2.swarmd.stop();
     await nodeIs(m1.docker, 'w2', 'Down');
-    await run(await checkout(file(2), directory), 'swarmctl stack deploy mail --yes --prune --detach');
+    await run(await checkout(file(2), directory), 'swarmctl stack deploy mail --yes --prune --detach --lose PRINTED');
     await w2.swarmd.start();
     await expect.poll(() => nodesOf('mail_app'), POLLING).toEqual(['w2', 'm1']);
     expect((await run(home, 'swarmctl data backup --stack mail')).match(/spool-\d is backed up/g)).toHaveLength(2);

@@ -436,6 +436,13 @@ describe('another name', () => {
     expect(places('store_kv')).toEqual([first]);
   });
 
+  it('for a stack advises the name that its volume had, if the new one is for each replica', async () => {
+    const { deploy, run } = await start();
+    await deploy(kvFile());
+    await run('stack rm shop');
+    expect(await deploy(kvFile({}, { name: 'rows-{{.Task.Slot}}' }), 'store', '--plan')).toContain('"name: shop_kv"');
+  });
+
   it('for a stack leaves nothing of a folder that is still in its directory', async () => {
     const { deploy, run } = await start();
     await deploy(uploadsFile());

@@ -52,7 +52,9 @@ export function stepToKeep(project: Project, { record: { stack, volume, keptFor,
   // The volume for an image's `VOLUME` is not in the user's file.
   if (key === undefined || IMAGE_VOLUME_LABEL in labels)
     return `mount a volume with "name: ${volume}" at ${keptFor?.target ?? uses[0]?.target}`;
-  return `give the volume ${key} "name: ${isPerSlot(name) ? stack + name.slice(project.name.length) : volume}"`;
+  const pattern = stack + name.slice(project.name.length);
+  const isOfPattern = isPerSlot(name) && slotOfVolume(pattern, volume) !== undefined;
+  return `give the volume ${key} "name: ${isOfPattern ? pattern : volume}"`;
 }
 
 /**
