@@ -124,7 +124,8 @@ export function desiredTasks(view: ServiceView): number {
   return nodesOfGlobal(view)?.size ?? declaredTasks(view.service);
 }
 
-function declaredTasks({ spec }: Service): number {
+/** The number that the spec names; 0 for a global service. */
+export function declaredTasks({ spec }: Service): number {
   if (spec?.mode.case === 'replicated') return Number(spec.mode.value.replicas);
   return spec?.mode.case === 'replicatedJob' ? Number(spec.mode.value.totalCompletions) : 0;
 }

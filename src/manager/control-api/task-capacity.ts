@@ -1,5 +1,6 @@
-import { nameOf, NodeRole, nodeName, type Node, type Service } from '../../api/index.js';
+import { nameOf, NodeRole, nodeName, type Node } from '../../api/index.js';
 import { Code, humanSize, SwarmError } from '../../base/index.js';
+import { declaredTasks } from '../../specs/service-progress.js';
 import { by, type ReadTransaction } from '../../store/index.js';
 import type { ServiceDraft } from './deps.js';
 
@@ -11,7 +12,7 @@ const TASKS_ALWAYS = 10_000n;
 
 /** Refuses more tasks than the smallest manager can hold: it would run out of memory at every start. */
 export function checkTaskCapacity(tx: ReadTransaction, { before, after, isRollback }: ServiceDraft): void {
-  const added = wantedTasks(after) - wantedTasks(before);
+  const added = BigInt(declaredTasks(after) - (before === undefined ? 0 : declaredTasks(before)));
   const tasks = BigInt(tx.count('task')) + added;
   if (added <= 0n || isRollback || tasks <= TASKS_ALWAYS) return;
   const managers = tx.find('node', by.role(NodeRole.MANAGER)).filter((node) => memoryOf(node) > 0n);
@@ -21,17 +22,10 @@ export function checkTaskCapacity(tx: ReadTransaction, { before, after, isRollba
   if (tasks <= tasksMax) return;
   throw new SwarmError(
     Code.FAILED_PRECONDITION,
-    `with ${wantedTasks(after)} replicas of ${nameOf(after)}, the swarm would have ${tasks} tasks, and manager ` +
+    `with ${declaredTasks(after)} replicas of ${nameOf(after)}, the swarm would have ${tasks} tasks, and manager ` +
       `${nodeName(smallest)} holds ${tasksMax} in its ${humanSize(memoryOf(smallest))} of memory: ask for fewer ` +
       'replicas, or give the managers more memory',
   );
-}
-
-/** A global service is not counted: it has no number that a user could mistype. */
-function wantedTasks(service: Service | undefined): bigint {
-  const mode = service?.spec?.mode;
-  if (mode?.case === 'replicated') return mode.value.replicas;
-  return mode?.case === 'replicatedJob' ? mode.value.totalCompletions : 0n;
 }
 
 /** 0 until the node has reported it. */

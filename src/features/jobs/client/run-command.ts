@@ -1,5 +1,6 @@
 import {
   hasFailed,
+  hasTaskReason,
   isComplete,
   isPaused,
   LogStream,
@@ -71,7 +72,7 @@ async function untilStarting(connection: Connection, jobId: string, { report }: 
   const startMs = connection.clock.monotonicMs();
   let reported = '';
   return awaitTask(connection, jobId, async (task) => {
-    if (hasBegun(task) && taskReason(task) === '') return true;
+    if (hasBegun(task) && !hasTaskReason(task)) return true;
     const why =
       oneLine(taskReason(task)) || (task.nodeId === '' ? 'it has no node yet' : 'its node is pulling the image');
     if (why !== reported && connection.clock.monotonicMs() - startMs >= SLOW_START_MS) {

@@ -1,6 +1,7 @@
 import {
   create,
   DriverSchema,
+  hasTaskReason,
   isComplete,
   isTerminal,
   PlacementSchema,
@@ -32,7 +33,7 @@ export function endOfRun(tasks: readonly Task[], waitedMs: number): Task | undef
     isTerminal(taskState(task)) ||
     task.desiredState > TaskState.COMPLETE ||
     task.status?.serverWait !== undefined ||
-    (waitedMs >= UNPLACED_MS && task.nodeId === '' && taskReason(task) !== '');
+    (waitedMs >= UNPLACED_MS && task.nodeId === '' && hasTaskReason(task));
   return tasks.find(isComplete) ?? tasks.find(hasEnded);
 }
 
