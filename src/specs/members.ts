@@ -1,10 +1,13 @@
 // A replicated group is a program that keeps copies of its data by itself, such as etcd or Patroni. Each replica of the
 // group's services is one member.
 import { nameOf, stackOf, wrongLabel, type Service, type ServiceSpec } from '../api/index.js';
+import { by, type Index, type ReadTransaction } from '../store/index.js';
 import { isDeclared } from './job-kinds.js';
 import { isPreviewTask, MEMBER_OF_LABEL } from './labels.js';
 
 type HasSpec = Pick<Service, 'spec'>;
+
+const GROUPS: Index<Service> = { keys: memberKeyOf, same: (a, b) => a.spec === b.spec };
 
 export function checkMemberLabel(value: string, spec: ServiceSpec): void {
   if (!/^[\w.-]+$/.test(value)) {
@@ -50,4 +53,10 @@ export function fellowMembers<Other extends HasSpec>(service: HasSpec, services:
   return services
     .filter((other) => memberKeyOf(other) === key && nameOf(other) !== nameOf(service))
     .toSorted((one, other) => (nameOf(one) < nameOf(other) ? -1 : 1));
+}
+
+/** The same for the stored services. */
+export function storedFellows(tx: ReadTransaction, service: HasSpec): readonly Service[] {
+  const key = memberKeyOf(service);
+  return key === undefined ? [] : fellowMembers(service, tx.find('service', by.key(GROUPS, key)));
 }

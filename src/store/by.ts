@@ -1,11 +1,22 @@
 import type { NodeRole, NodeSpec_Membership, TaskState } from '../api/index.js';
 
+/** How an index is computed from an object. */
+export interface Index<T> {
+  /** The keys of an object: none, one, or several. */
+  readonly keys: (object: T) => readonly string[] | string | undefined;
+  /** A cheap test that lets an update skip the index. May return false although the keys are equal. */
+  readonly same: (a: T, b: T) => boolean;
+}
+
 /**
- * Selects objects of a table. All kinds except `all`, `or` and `idPrefix` need an index of the table: see `INDEXES`.
+ * Selects objects of a table. All kinds except `all`, `or`, `idPrefix` and `key` need an index of the table: see
+ * `INDEXES`.
  */
 export type By =
   | { readonly kind: 'all' }
   | { readonly kind: 'or'; readonly any: readonly By[] }
+  | { readonly kind: 'key'; readonly index: Index<never>; readonly key: string }
+  | { readonly kind: 'stack'; readonly stack: string }
   | { readonly kind: 'name'; readonly name: string }
   | { readonly kind: 'namePrefix'; readonly prefix: string }
   | { readonly kind: 'idPrefix'; readonly prefix: string }
@@ -32,6 +43,9 @@ export type By =
 export const by = {
   all: (): By => ({ kind: 'all' }),
   or: (...any: readonly By[]): By => ({ kind: 'or', any }),
+  /** Searches an index that the caller defines. It must be a constant, because the table keeps it up to date for good. */
+  key: (index: Index<never>, key: string): By => ({ kind: 'key', index, key }),
+  stack: (stack: string): By => ({ kind: 'stack', stack }),
   name: (name: string): By => ({ kind: 'name', name }),
   namePrefix: (prefix: string): By => ({ kind: 'namePrefix', prefix }),
   idPrefix: (prefix: string): By => ({ kind: 'idPrefix', prefix }),

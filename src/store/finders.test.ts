@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 
 import {
   containerOfSpec,
-  MountSchema,
+  MountSchema, NAMESPACE_LABEL, type Annotations,
   NodeRole,
   NodeSpec_Membership,
   ServiceSchema,
@@ -41,16 +41,18 @@ const FINDERS: { readonly [K in Exclude<By['kind'], 'all' | 'or'>]: By } = {
   resourceKind: by.resourceKind('kind-a'),
   group: by.group('group-a'),
   driver: by.driver('driver-a'),
+  stack: by.stack('stack-a'),
+  key: by.key({ keys: ({ id }: { id: string }) => id.toUpperCase(), same: () => true }, 'ID-A'),
 };
 
 /** The finders of each table besides `all`, `or`, `idPrefix` and `custom`, which every table has. Source: SwarmKit. */
 const SUPPORTED: { readonly [T in TableName]: readonly By['kind'][] } = {
   cluster: ['name', 'namePrefix'],
-  network: ['name', 'namePrefix'],
-  secret: ['name', 'namePrefix'],
-  config: ['name', 'namePrefix'],
+  network: ['name', 'namePrefix', 'stack'],
+  secret: ['name', 'namePrefix', 'stack'],
+  config: ['name', 'namePrefix', 'stack'],
   extension: ['name', 'namePrefix'],
-  resource: ['name', 'namePrefix', 'resourceKind'],
+  resource: ['name', 'namePrefix', 'resourceKind', 'stack'],
   volume: ['name', 'namePrefix', 'group', 'driver'],
   node: ['name', 'namePrefix', 'role', 'membership'],
   service: [
@@ -61,6 +63,7 @@ const SUPPORTED: { readonly [T in TableName]: readonly By['kind'][] } = {
     'referencedSecret',
     'referencedConfig',
     'mountSource',
+    'stack',
   ],
   task: [
     'name',
@@ -77,7 +80,7 @@ const SUPPORTED: { readonly [T in TableName]: readonly By['kind'][] } = {
     'volumeAttachment',
   ],
 };
-const ALWAYS: readonly By['kind'][] = ['idPrefix', 'custom', 'customPrefix'];
+const ALWAYS: readonly By['kind'][] = ['key', 'idPrefix', 'custom', 'customPrefix'];
 const FINDER_KINDS = Object.keys(FINDERS) as (keyof typeof FINDERS)[];
 
 async function filled(table: TableName): Promise<MemoryStore> {
@@ -88,7 +91,11 @@ async function filled(table: TableName): Promise<MemoryStore> {
       tx.create('extension', { ...sampleObject.extension('e2', 'b'), annotations: annotations('kind-b') });
     }
     tx.create(table, sampleObject[table]('id-b', 'b'));
-    tx.create(table, table === 'service' ? mountingService() : sampleObject[table]('id-a', 'a'));
+    const object = table === 'service' ? mountingService() : sampleObject[table]('id-a', 'a');
+    const named: { spec?: object | undefined; annotations?: Annotations | undefined } = object;
+    const { annotations: own } = { ...named, ...named.spec };
+    if (own !== undefined) own.labels[NAMESPACE_LABEL] = 'stack-a';
+    tx.create(table, object);
   });
   return store;
 }

@@ -1,25 +1,18 @@
 import {
   containerOfSpec,
   runtimeName,
+  stackOf,
   taskName,
   taskState,
   type Annotations,
   type ServiceSpec,
   type TaskSpec,
 } from '../api/index.js';
-import type { By } from './by.js';
+import type { By, Index } from './by.js';
 import type { Objects, TableName } from './tables.js';
 
-/** How an index is computed from an object. */
-export interface Index<T> {
-  /** The keys of an object: none, one, or several. */
-  readonly keys: (object: T) => readonly string[] | string | undefined;
-  /** A cheap test that lets an update skip the index. May return false although the keys are equal. */
-  readonly same: (a: T, b: T) => boolean;
-}
-
 /** Name of an index: the kind of finder that uses it. */
-export type IndexName = Exclude<By['kind'], 'all' | 'or' | 'idPrefix' | 'namePrefix' | 'customPrefix'>;
+export type IndexName = Exclude<By['kind'], 'all' | 'or' | 'key' | 'idPrefix' | 'namePrefix' | 'customPrefix'>;
 
 export type TableIndexes<T> = Readonly<Partial<Record<IndexName, Index<T>>>>;
 
@@ -43,6 +36,7 @@ const bySpecName = {
   ),
 } as const;
 const bySpecIndices = { custom: over((object: Specified) => object.spec?.annotations, customKeys) } as const;
+const bySpecStack = { stack: over((object: Specified) => object.spec?.annotations, stackKey) } as const;
 const byAnnotations = {
   name: over(
     (object: Annotated) => object.annotations?.name ?? '',
@@ -54,11 +48,15 @@ const byAnnotations = {
 /** Every index of every table. Source: SwarmKit's store. */
 export const INDEXES: { readonly [T in TableName]: TableIndexes<Objects[T]> } = {
   cluster: { ...bySpecName, ...bySpecIndices },
-  network: { ...bySpecName, ...bySpecIndices },
-  secret: { ...bySpecName, ...bySpecIndices },
-  config: { ...bySpecName, ...bySpecIndices },
+  network: { ...bySpecName, ...bySpecIndices, ...bySpecStack },
+  secret: { ...bySpecName, ...bySpecIndices, ...bySpecStack },
+  config: { ...bySpecName, ...bySpecIndices, ...bySpecStack },
   extension: byAnnotations,
-  resource: { ...byAnnotations, resourceKind: over((resource) => resource.kind, key) },
+  resource: {
+    ...byAnnotations,
+    resourceKind: over((resource) => resource.kind, key),
+    stack: over((resource) => resource.annotations, stackKey),
+  },
   node: {
     name: over(
       (node) => node.description?.hostname,
@@ -71,6 +69,7 @@ export const INDEXES: { readonly [T in TableName]: TableIndexes<Objects[T]> } = 
   service: {
     ...bySpecName,
     ...bySpecIndices,
+    ...bySpecStack,
     runtime: over((service) => service.spec?.task, runtimeKey),
     referencedNetwork: over((service) => service.spec, serviceNetworks),
     referencedSecret: over((service) => service.spec?.task, secretIds),
@@ -126,7 +125,7 @@ export const UNIQUE_NAMES: ReadonlySet<TableName> = new Set([
 
 /** What to look up in an index: a whole key, or the prefix of keys. */
 export interface Search {
-  readonly index: IndexName;
+  readonly index: IndexName | Index<never>;
   readonly key: string;
   readonly prefix: boolean;
 }
@@ -134,6 +133,10 @@ export interface Search {
 /** The index search for a finder. `all`, `or` and `idPrefix` need none. */
 export function searchOf(by: Exclude<By, { kind: 'all' | 'or' | 'idPrefix' }>): Search {
   switch (by.kind) {
+    case 'key':
+      return exact(by.index, by.key);
+    case 'stack':
+      return exact('stack', by.stack);
     case 'name':
       return exact('name', by.name.toLowerCase());
     case 'namePrefix':
@@ -200,12 +203,16 @@ function referenceSearch(by: Reference): Search {
   }
 }
 
-function exact(index: IndexName, searched: string): Search {
+function exact(index: Search['index'], searched: string): Search {
   return { index, key: searched, prefix: false };
 }
 
 function key(value: string | undefined): string | undefined {
   return value;
+}
+
+function stackKey(annotations: Annotations | undefined): string | undefined {
+  return stackOf({ annotations });
 }
 
 function slotKey(serviceId: string, slot: bigint): string {

@@ -1,5 +1,5 @@
-import type { By } from './by.js';
-import { searchOf, type Index, type IndexName, type Search, type TableIndexes } from './indexes.js';
+import type { By, Index } from './by.js';
+import { searchOf, type IndexName, type Search, type TableIndexes } from './indexes.js';
 import { SortedIds } from './sorted-ids.js';
 import { storeError } from './store-error.js';
 import type { Objects, TableName } from './tables.js';
@@ -16,7 +16,7 @@ type Keys = Map<string, IdsOfKey>;
 
 /** An index that is kept up to date. */
 interface Followed<T> {
-  readonly name: IndexName;
+  readonly name: Search['index'];
   readonly index: Index<T>;
   readonly keys: Keys;
 }
@@ -97,15 +97,20 @@ export class Table<T extends StoredObject> {
     return ids.map((id) => this.#objects.get(id) as T);
   }
 
-  #keysOf(name: IndexName): Keys {
+  #keysOf(name: Search['index']): Keys {
     const followed = this.#followed.find((each) => each.name === name);
     if (followed !== undefined) return followed.keys;
-    const index = this.indexes[name];
-    if (index === undefined) throw storeError('invalid-finder', this.name, { finder: name });
+    const index = typeof name === 'string' ? this.#indexNamed(name) : (name as Index<T>);
     const keys: Keys = new Map();
     for (const object of this.#objects.values()) addKeys(keys, index.keys(object), object.id);
     this.#followed.push({ name, index, keys });
     return keys;
+  }
+
+  #indexNamed(name: IndexName): Index<T> {
+    const index = this.indexes[name];
+    if (index === undefined) throw storeError('invalid-finder', this.name, { finder: name });
+    return index;
   }
 
   /** The matching ids: a list in order, or a set in any order. */

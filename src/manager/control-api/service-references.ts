@@ -15,6 +15,7 @@ import { Code, invalid, refusal, SwarmError } from '../../base/index.js';
 import { checkFixedAddresses } from '../../features/ports/model/fixed-addresses.js';
 import {
   fixedKeys,
+  holdersOfPorts,
   holdsPrivatePort,
   portKey,
   privatePortsOf,
@@ -105,7 +106,8 @@ export function checkPorts(
   const ingress = publishedPorts(spec, PortConfig_PublishMode.INGRESS);
   const host = new Set([...publishedPorts(spec, PortConfig_PublishMode.HOST), ...fixedKeys(privatePortsOf(spec.task))]);
   if (ingress.size === 0 && host.size === 0) return;
-  for (const service of tx.find('service', by.all())) {
+  // The index does not know the ports of successors.
+  for (const service of successorOf === undefined ? holdersOfPorts(tx, spec) : tx.find('service', by.all())) {
     if (service.id === before?.id) continue;
     const successor = successorOf?.(service);
     const { task, endpoint } = successor ?? service.spec ?? {};

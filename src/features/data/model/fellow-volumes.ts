@@ -7,8 +7,8 @@ import {
   type DataLoss,
   type Service,
 } from '../../../api/index.js';
-import { fellowMembers, memberOf } from '../../../specs/members.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { fellowMembers, storedFellows, memberOf } from '../../../specs/members.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { homeName } from './data-record.js';
 import { dataRecord, servicesOf } from './data-records.js';
 import { mountsOfVolume, writtenMounts } from './database-mounts.js';
@@ -22,7 +22,7 @@ export function fellowVolumes(tx: ReadTransaction, volume: string): readonly str
   const service = servicesOf(tx, [volume]).find((user) => memberOf(user) !== undefined);
   const [mount] = service === undefined ? [] : mountsOfVolume(service, volume);
   if (service === undefined || mount === undefined) return [];
-  const group = [service, ...fellowMembers(service, tx.find('service', by.all()))];
+  const group = [service, ...storedFellows(tx, service)];
   const volumes = new Set(group.flatMap((member) => volumesAt(member, mount.target)));
   volumes.delete(volume);
   return [...volumes].sort();

@@ -30,6 +30,7 @@ export * from './slot-volumes.js';
 export * from './spread-records.js';
 export * from './staying-volumes.js';
 export * from './volume-handover.js';
+export * from './volume-index.js';
 export * from './volume-owner.js';
 export * from './volume-switch.js';
 export * from './volume-users.js';

@@ -2,7 +2,7 @@
 import { isOnNode, isRunnable, nameOf, type Node, type Service } from '../../../api/index.js';
 import { runsSwarmd } from '../../../specs/node-programs.js';
 import { servicesGroupedWith } from '../../../specs/groups.js';
-import { fellowMembers, memberCount, memberOf } from '../../../specs/members.js';
+import { storedFellows, memberCount, memberOf } from '../../../specs/members.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { nodeTrouble } from './data-record.js';
@@ -23,7 +23,7 @@ export interface MemberPlace {
 /** All members of the service's group. Empty without a group, and for a group of one, which has no second copy. */
 export function memberPlaces(tx: ReadTransaction, service: Service): readonly MemberPlace[] {
   if (memberOf(service) === undefined) return [];
-  const group = [service, ...fellowMembers(service, tx.find('service', by.all()))];
+  const group = [service, ...storedFellows(tx, service)];
   const places = group.flatMap((one) => placesIn(tx, one));
   return places.length > 1 ? places : [];
 }

@@ -29,9 +29,9 @@ export function basisOf(stack: string, { services = [], networks = [], secrets =
 /** The basis of a stack as it is in the store now. */
 export function basisIn(tx: ReadTransaction, stack: string): string {
   return basisOf(stack, {
-    services: tx.find('service', by.all()),
-    networks: tx.find('network', by.all()),
-    secrets: tx.find('secret', by.all()),
-    configs: tx.find('config', by.all()),
+    services: tx.find('service', by.stack(stack)),
+    networks: tx.find('network', by.stack(stack)),
+    secrets: tx.find('secret', by.stack(stack)),
+    configs: tx.find('config', by.stack(stack)),
   });
 }

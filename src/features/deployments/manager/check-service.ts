@@ -53,7 +53,7 @@ export function checkServiceLosses(
   );
 }
 
-/** The checks read all services, which the creation and the scaling of a service outside stacks are spared. */
+/** The creation and the scaling of a service outside stacks lose nothing. */
 function mayLose({ before, after }: ServiceRequest): boolean {
   if (stackOf(after.spec) !== undefined) return true;
   if (before === undefined) return false;

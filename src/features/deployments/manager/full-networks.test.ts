@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 
 import { create, NetworkSchema, ServiceSchema, type Service } from '../../../api/index.js';
 import { SimClock } from '../../../sim/index.js';
-import { MemoryStore } from '../../../store/index.js';
+import { by, MemoryStore } from '../../../store/index.js';
 import { ADDRESS_LABEL } from '../../ports/model/index.js';
 import { fullNetworks } from './full-networks.js';
 
@@ -19,7 +19,7 @@ async function refusals(services: readonly Service[], subnet?: string, before: r
   const spec = { annotations: { name: 'shop_default' }, ipam: { configs: subnet === undefined ? [] : [{ subnet }] } };
   await store.update((tx) => tx.create('network', create(NetworkSchema, { id: 'n', spec })));
   for (const service of services) await store.update((tx) => tx.create('service', service));
-  return store.view((tx) => fullNetworks(tx, before));
+  return store.view((tx) => fullNetworks(tx, before, tx.find('service', by.all())));
 }
 
 it('refuses more services than a network has addresses for, unless they are deployed already', async () => {

@@ -12,34 +12,40 @@ import {
 import { parseSubnet } from '../../../base/index.js';
 import { clusterPools } from '../../../manager/allocator/index.js';
 import { previewWords } from '../../../specs/preview-tasks.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { by, type Index, type ReadTransaction } from '../../../store/index.js';
 import { keepsAddress } from '../../ports/model/index.js';
 import { routedPreviews } from '../../previews/model/size.js';
 import { storedSettings } from '../../proxy/model/index.js';
+
+/** Stands for the id of the ingress network. */
+const INGRESS = '';
+
+const USERS: Index<Service> = { keys: (service) => [...demandOf([service]).keys()], same: (a, b) => a.spec === b.spec };
 
 /**
  * Returns a message for each network that would have too few IP addresses after a change, so that some tasks would wait
  * forever. Only addresses that are certain to be needed are counted.
  * @param tx must contain the networks as they are after the change.
- * @param before all services before the change. A network is reported only if the change raises its demand.
+ * @param before the services that change, before the change, and any others. A network is reported only if the change
+ * raises its demand.
  */
 export function fullNetworks(
   tx: ReadTransaction,
   before: readonly Service[],
-  after = tx.find('service', by.all()),
+  after: readonly Service[],
 ): readonly string[] {
-  const networks = tx
-    .find('network', by.all())
-    .filter(({ spec }) => networkDriverScope(spec?.driverConfig) === 'global');
-  const ingressId = networks.find(isIngressNetwork)?.id ?? '';
-  const earlier = demandOf(before, ingressId);
-  const later = demandOf(after, ingressId);
+  const [earlier, later] = [demandOf(before), demandOf(after)];
+  const listed = new Set([...before, ...after].map(({ id }) => id));
   const { subnetSize } = clusterPools(tx.find('cluster', by.all())[0]);
-  return networks.flatMap((network) => {
-    const needed = later.get(network.id) ?? 0;
+  return [...later].flatMap(([key, own]) => {
+    if (own <= (earlier.get(key) ?? 0)) return [];
+    const network = key === INGRESS ? tx.find('network', by.all()).find(isIngressNetwork) : tx.get('network', key);
+    if (network === undefined || networkDriverScope(network.spec?.driverConfig) !== 'global') return [];
+    const others = tx.find('service', by.key(USERS, key)).filter(({ id }) => !listed.has(id));
+    const needed = own + (demandOf(others).get(key) ?? 0);
     const capacity = capacityOf(network, subnetSize);
     // `needed` must stay below the capacity, because at least one node needs an address in the network too.
-    if (needed < capacity || needed <= (earlier.get(network.id) ?? 0)) return [];
+    if (needed < capacity) return [];
     return `network ${networkName(network)} has ${capacity} addresses, but its services need ${needed}, and each node one: ${remedyFor(tx, network)}`;
   });
 }
@@ -55,13 +61,13 @@ function remedyFor(tx: ReadTransaction, network: Network): string {
 }
 
 /** The number of addresses that the services need, by network id. */
-function demandOf(services: readonly Service[], ingressId: string): ReadonlyMap<string, number> {
+function demandOf(services: readonly Service[]): ReadonlyMap<string, number> {
   const demand = new Map<string, number>();
   const add = (id: string, count: number): unknown => demand.set(id, (demand.get(id) ?? 0) + count);
   for (const { spec } of services) {
     const tasks = spec?.mode.case === 'replicated' ? Number(spec.mode.value.replicas) : 0;
     for (const { target } of serviceNetworks(spec)) add(target, addressesOf(spec, tasks));
-    if (needsIngress(spec)) add(ingressId, tasks + 1);
+    if (needsIngress(spec)) add(INGRESS, tasks + 1);
   }
   return demand;
 }

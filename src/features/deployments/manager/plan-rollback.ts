@@ -11,7 +11,7 @@ import {
 import { Code, isSwarmError, listOf } from '../../../base/index.js';
 import { by, type Store } from '../../../store/index.js';
 import { basisOf } from './basis.js';
-import { forecastsOf, writtenServices, type Change } from './checks/change.js';
+import { changeFrom, forecastsOf, writtenServices, type Change } from './checks/change.js';
 import { checkChange, verdictOf } from './checks/checks.js';
 import { needsForecast } from './checks/stranded.js';
 import type { PermitsOf, Rehearse } from './deps.js';
@@ -82,14 +82,8 @@ interface Rehearsed extends Pick<PlanDeps, 'rehearse'> {
 async function checked({ stack, services }: Deployment, rehearsed: Rehearsed): Promise<ReturnType<typeof verdictOf>> {
   const { swarm, store } = rehearsed;
   const restored = services.filter(({ change }) => change !== DeployedService_Change.REMOVED);
-  const change = {
-    kind: 'stack rollback',
-    stack,
-    before: swarm.services,
-    after: store.view((tx) => tx.find('service', by.all())),
-    written: new Set(restored.map(({ name }) => name)),
-    facts: swarm,
-  } as const;
+  const written = new Set(restored.map(({ name }) => name));
+  const change = store.view((tx) => changeFrom(swarm, tx, { kind: 'stack rollback', stack, written }));
   const forecasts = await forecast(change, rehearsed);
   return store.view((tx) => verdictOf(checkChange({ ...change, tx, forecasts })));
 }
@@ -100,11 +94,11 @@ async function checked({ stack, services }: Deployment, rehearsed: Rehearsed): P
  */
 async function forecast(
   change: Pick<Change, 'before' | 'after' | 'written'>,
-  { swarm, rehearse }: Rehearsed,
+  { swarm, store, rehearse }: Rehearsed,
 ): Promise<Change['forecasts']> {
   const moving = writtenServices(change).filter(({ old, next }) => needsForecast(old, next));
   if (moving.length === 0) return new Map();
-  const successors = new Map(change.after.map(({ id, spec }) => [id, spec]));
+  const successors = new Map(store.view((tx) => tx.find('service', by.all())).map(({ id, spec }) => [id, spec]));
   const remaining = swarm.services.filter(({ id }) => successors.has(id));
   const rehearsal = await rehearse({ ...swarm, services: remaining }, ({ id }) => successors.get(id));
   const slots = new Map<string, readonly PlannedSlot[]>();

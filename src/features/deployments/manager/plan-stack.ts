@@ -17,11 +17,11 @@ import {
   type StoreSnapshot,
 } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, LONG_STEP, refusal, type Pace, type SwarmError } from '../../../base/index.js';
-import { fellowMembers, memberOf } from '../../../specs/members.js';
+import { memberOf, storedFellows } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
 import { outageWarnings } from '../../proxy/model/site-states.js';
-import { forecastsOf } from './checks/change.js';
+import { changeFrom, forecastsOf } from './checks/change.js';
 import { checkChange, verdictOf, type CheckResult } from './checks/checks.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
@@ -70,14 +70,9 @@ export async function planStack(
       create(PlannedStepSchema, { name, action: KEEP, reason: leftWaiting(name, swarm, steps) }),
     );
     const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
+    const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
     const results = checkChange({
-      kind: 'deployment',
-      stack,
-      before: swarm.services,
-      after: tx.find('service', by.all()),
-      written: new Set(items.filter(({ object }) => object.case === 'service').map(itemName)),
-      tx,
-      facts: swarm,
+      ...changeFrom(swarm, tx, { kind: 'deployment', stack, written }),
       nowMs: context.clock.nowMs(),
       forecasts: forecastsOf(new Map(planned), placedLate),
     });
@@ -96,7 +91,7 @@ export async function planStack(
 function withFinalGroup(tx: ReadTransaction, step: PlannedStep): PlannedStep {
   const [service] = step.plan === undefined ? [] : tx.find('service', by.name(step.name));
   if (service === undefined || step.plan === undefined || memberOf(service) === undefined) return step;
-  const hasFellows = fellowMembers(service, tx.find('service', by.all())).length > 0;
+  const hasFellows = storedFellows(tx, service).length > 0;
   const takesTurns = hasFellows && step.plan.slots.some(({ wave }) => wave > 0n);
   return takesTurns ? { ...step, plan: { ...step.plan, memberOf: memberOf(service) ?? '' } } : step;
 }

@@ -11,7 +11,7 @@ import { argv, commandLine, compareTexts, listOf, remedy, type Remedy } from '..
 import { membersWith, memberWords, objectsIn } from '../../../specs/member-health.js';
 import { objectionTo } from '../../../specs/member-rule.js';
 import { memberInTheWay } from '../../../specs/member-waits.js';
-import { fellowMembers, memberKeyOf, memberOf } from '../../../specs/members.js';
+import { storedFellows, memberKeyOf, memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { additionRemedy } from '../../data/manager/index.js';
 import { dataOfTask, moveCommand, replaceableOn } from '../../data/model/index.js';
@@ -76,7 +76,7 @@ export function rollbackRemedy(
   const { PAUSED, UPDATING } = UpdateStatus_UpdateState;
   const isUnfinished = ({ updateStatus }: Service): boolean =>
     updateStatus?.state === PAUSED || updateStatus?.state === UPDATING;
-  const group = [service, ...fellowMembers(service, tx.find('service', by.all())).filter(isUnfinished)];
+  const group = [service, ...storedFellows(tx, service).filter(isUnfinished)];
   const back = wayBackOf(tx, service, nowMs);
   if (back === undefined) return undefined;
   const own = ownWayBack(tx, service, nowMs);

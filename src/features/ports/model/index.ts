@@ -5,3 +5,4 @@ export * from './own-address.js';
 export * from './port-keys.js';
 export * from './port-rules.js';
 export * from './private-ports.js';
+export * from './port-holders.js';

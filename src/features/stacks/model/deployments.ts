@@ -1,4 +1,4 @@
-import { stackOf, type Deployment, type Service } from '../../../api/index.js';
+import type { Deployment, Service } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
 import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { DEPLOYMENT_KIND, deploymentResource, deploymentResourceName, deploymentsIn } from './deployment.js';
@@ -16,7 +16,7 @@ export function allDeployments(tx: ReadTransaction): readonly Deployment[] {
 }
 
 export function servicesOfStack(tx: ReadTransaction, stack: string): readonly Service[] {
-  return tx.find('service', by.all()).filter(({ spec }) => stackOf(spec) === stack);
+  return tx.find('service', by.stack(stack));
 }
 
 export function removeDeployment(tx: WriteTransaction, { stack, number }: Deployment): void {

@@ -17,7 +17,7 @@ export type StackTable = (typeof STACK_TABLES)[number];
 
 /** The objects that have the stack's label. Runs of cron jobs and one-off commands have none. */
 export function objectsOfStack(tx: ReadTransaction, table: StackTable, stack: string): readonly Objects[StackTable][] {
-  return tx.find(table, by.all()).filter(({ spec }) => stackOf(spec) === stack);
+  return tx.find(table, by.stack(stack));
 }
 
 /** Runs of cron jobs and one-off commands belong where their service does, or by their name if that is gone. */

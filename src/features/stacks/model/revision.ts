@@ -31,7 +31,7 @@ export interface StackRevision {
 
 /** The existing revisions of a stack, oldest first. */
 export function revisionsOf(tx: ReadTransaction, stack: string): readonly StackRevision[] {
-  return sortedRevisions(tx.find('resource', by.resourceKind(REVISION_KIND)), stack);
+  return sortedRevisions(tx.find('resource', by.stack(stack)), stack);
 }
 
 /** The same from a list of resources. */

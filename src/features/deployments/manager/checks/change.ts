@@ -1,13 +1,17 @@
 import {
   nameOf,
+  stackOf,
+  type DataRecord,
   type DataLoss,
   type PlannedSlot,
   type Service,
   type StoreSnapshot,
   type Task,
 } from '../../../../api/index.js';
+import { cached, compareTexts } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { DATA_KIND } from '../../../data/model/index.js';
+import { dataRecordIn, dataResourcesOf, localVolumesOf } from '../../../data/model/index.js';
+import { filesOf, neighboursOf } from './neighbours.js';
 
 /**
  * How services are changed. `update` and `rollback` are about one service. `update` includes creating, scaling and
@@ -20,7 +24,7 @@ export interface Change {
   readonly kind: ChangeKind;
   /** The stack whose services change. Undefined if the change is about a service that is in no stack. */
   readonly stack: string | undefined;
-  /** All services of the swarm, before and after the change. */
+  /** The services that change and their `neighbours.ts`, before and after the change. No check reads all services. */
   readonly before: readonly Service[];
   readonly after: readonly Service[];
   /** Names of the services that the change declares, even if they stay as they are. */
@@ -30,8 +34,8 @@ export interface Change {
    */
   readonly tx: ReadTransaction;
   /**
-   * The nodes, the records of volumes and the tasks of the services that the change creates or updates, as they are
-   * before the change.
+   * The nodes, and the tasks and the records of the volumes of the services that the change is about, as they are before
+   * the change.
    */
   readonly facts: Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
   /** The time of a deployment. The checks of other changes need none. */
@@ -77,25 +81,67 @@ export function changeTo(
   services: readonly Service[],
 ): Change {
   const written = new Set(services.map(nameOf));
-  const before = tx.find('service', by.all());
+  const replaced = services.flatMap((service) =>
+    [...tx.find('service', by.name(nameOf(service))), tx.get('service', service.id) ?? []].flat(),
+  );
+  const touched = [...new Set(replaced), ...services];
+  const before = [...new Set([...replaced, ...neighboursOf(tx, stack, touched)])].sort((a, b) =>
+    compareTexts(a.id, b.id),
+  );
   const after = [...before.filter((service) => !written.has(nameOf(service))), ...services];
   const facts = {
-    resources: [...tx.find('resource', by.resourceKind(DATA_KIND))],
+    resources: [...dataResourcesOf(tx, touched.flatMap(filesOf))],
     tasks: services.flatMap(({ id }) => tx.find('task', by.service(id))),
     nodes: [...tx.find('node', by.all())],
   };
   return { kind, stack, before, after, written, tx, facts, forecasts: new Map() };
 }
 
+/**
+ * The change of a stack that has been rehearsed. It has no forecasts.
+ * @param tx the copy of the swarm after the change.
+ */
+export function changeFrom(
+  swarm: StoreSnapshot,
+  tx: ReadTransaction,
+  { kind, stack, written }: Pick<Change, 'kind' | 'written'> & { readonly stack: string },
+): Change {
+  const isOwn = (service: Service): boolean => stackOf(service.spec) === stack || written.has(nameOf(service));
+  const all = tx.find('service', by.all());
+  const touched = [...swarm.services.filter(isOwn), ...all.filter(isOwn)];
+  const ids = new Set([...touched, ...neighboursOf(tx, stack, touched)].map(({ id }) => id));
+  const isNear = ({ id }: Service): boolean => ids.has(id);
+  const recordIds = new Set(dataResourcesOf(tx, touched.flatMap(filesOf)).map(({ id }) => id));
+  const facts = {
+    resources: swarm.resources.filter(({ id }) => recordIds.has(id)),
+    tasks: swarm.tasks.filter((task) => ids.has(task.serviceId) || localVolumesOf(task).length > 0),
+    nodes: swarm.nodes,
+  };
+  return {
+    kind,
+    stack,
+    before: swarm.services.filter(isNear),
+    after: all.filter(isNear),
+    written,
+    tx,
+    facts,
+    forecasts: new Map(),
+  };
+}
+
 /** Pairs each service that the change declares with its version before the change. */
-export function writtenServices({
-  before,
-  after,
-  written,
-}: Pick<Change, 'before' | 'after' | 'written'>): readonly WrittenService[] {
-  return after
-    .filter((service) => written.has(nameOf(service)))
-    .map((next) => ({ name: nameOf(next), old: before.find(({ id }) => id === next.id), next }));
+export const writtenServices = cached(
+  ({ before, after, written }: Pick<Change, 'before' | 'after' | 'written'>): readonly WrittenService[] => {
+    const byId = new Map(before.map((service) => [service.id, service]));
+    return after
+      .filter((service) => written.has(nameOf(service)))
+      .map((next) => ({ name: nameOf(next), old: byId.get(next.id), next }));
+  },
+);
+
+/** The records of the volumes of the services that the change is about, sorted by volume. */
+export function touchedRecords({ facts }: Change): readonly DataRecord[] {
+  return facts.resources.map(dataRecordIn).sort((a, b) => compareTexts(a.volume, b.volume));
 }
 
 /**

@@ -2,9 +2,10 @@ import { DataLoss_Kind, type DataLoss, type Service, type ServiceSpec } from '..
 import type { ServiceChange } from '../../../../manager/control-api/index.js';
 import { lossOfKind, withLossId } from '../../../../specs/losses.js';
 import { by, type ReadTransaction, type Store } from '../../../../store/index.js';
-import { dataRecords } from '../../../data/model/index.js';
+import { dataRecordIn, dataResourcesOf, volumePatterns } from '../../../data/model/index.js';
 import { checkPorts, refusalText, type AskNodes } from '../../../inventory/model/port-conflicts.js';
 import { newPortUses, publishesNewPorts, type PortUse } from '../../../inventory/model/port-uses.js';
+import { holdersOfPorts } from '../../../ports/model/index.js';
 
 /**
  * Finds the containers and programs that hold a port which one service would newly publish. The routing mesh would take
@@ -26,6 +27,7 @@ export async function heldPortLosses(
 
 function usesOf(tx: ReadTransaction, spec: ServiceSpec | undefined, old: Service | undefined): readonly PortUse[] {
   if (spec === undefined || !publishesNewPorts(spec, old?.spec)) return [];
-  const [nodes, services] = [tx.find('node', by.all()), tx.find('service', by.all())];
-  return newPortUses([spec], { nodes, services, records: dataRecords(tx) });
+  const services = [...holdersOfPorts(tx, spec), ...(old === undefined ? [] : [old])];
+  const records = dataResourcesOf(tx, volumePatterns({ id: old?.id ?? '', spec })).map(dataRecordIn);
+  return newPortUses([spec], { nodes: tx.find('node', by.all()), services, records });
 }

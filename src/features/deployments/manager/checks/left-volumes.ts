@@ -5,7 +5,7 @@ import {
   byLastUse,
   cleanPath,
   dataRecord,
-  dataRecords,
+  recordsKeptFor,
   declaresMountAt,
   keepsImageVolumes,
   localVolumesOf,
@@ -63,17 +63,19 @@ export function unusedKeptVolumes(change: Change): readonly Problem[] {
     ({ old, next }) => old === undefined && keepsRunning(next) && !keepsImageVolumes(next.spec),
   );
   if (created.length === 0) return [];
-  return dataRecords(change.tx).flatMap((record) => {
-    const { volume, keptFor } = record;
-    if (keptFor === undefined) return [];
-    const { service, stack, target } = keptFor;
-    const next = created.find(({ name }) => name === service)?.next;
-    if (next === undefined || stackOf(next.spec) !== stack || declaresMountAt(next.spec?.task, target)) return [];
-    if (new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0) return [];
-    const advice = { text: `to keep it, deploy one replica, or mount it by its name at ${target}`, command: '' };
-    const loss = leftCopy(change, record, `${service} starts without it`, advice);
-    return loss === undefined ? [] : { service, text: loss.text, loss };
-  });
+  return created
+    .flatMap(({ name }) => recordsKeptFor(change.tx, name))
+    .flatMap((record) => {
+      const { volume, keptFor } = record;
+      if (keptFor === undefined) return [];
+      const { service, stack, target } = keptFor;
+      const next = created.find(({ name }) => name === service)?.next;
+      if (next === undefined || stackOf(next.spec) !== stack || declaresMountAt(next.spec?.task, target)) return [];
+      if (new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0) return [];
+      const advice = { text: `to keep it, deploy one replica, or mount it by its name at ${target}`, command: '' };
+      const loss = leftCopy(change, record, `${service} starts without it`, advice);
+      return loss === undefined ? [] : { service, text: loss.text, loss };
+    });
 }
 
 /** A new service counts as the successor of a removed one if it mounts a volume at the same path, or runs its image. */

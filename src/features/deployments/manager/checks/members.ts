@@ -57,8 +57,9 @@ function membersScaledToZero(change: Change): readonly Problem[] {
 }
 
 /** A member that was removed holds no node. If it is added again, it returns to its volumes all the same. */
-function returningMembers({ tx, after, ...change }: Change): readonly Problem[] {
-  return writtenServices({ ...change, after }).flatMap(({ name, old, next }) => {
+function returningMembers(change: Change): readonly Problem[] {
+  const { tx, after } = change;
+  return writtenServices(change).flatMap(({ name, old, next }) => {
     const isAdded =
       old === undefined ? fellowMembers(next, change.before).length > 0 : memberCount(next) > memberCount(old);
     if (memberOf(next) === undefined || !isAdded) return [];

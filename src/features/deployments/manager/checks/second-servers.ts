@@ -1,24 +1,23 @@
 import { nameOf, stackOf, type Service } from '../../../../api/index.js';
 import {
   looksRenamed,
-  dataRecords,
   foreseenSecondServer,
   isLastingWriter,
   mountsVolume,
   volumePatterns,
   type DeclaredService,
 } from '../../../data/model/index.js';
-import { writtenServices, type Change, type Problem } from './change.js';
+import { touchedRecords, writtenServices, type Change, type Problem } from './change.js';
 
 /**
  * Finds services that would write to a volume while another service still uses the same files: a second server for one
  * database, or a renamed service whose old version stays because `--prune` was not given.
  */
 export function secondServers(change: Change): readonly Problem[] {
-  const { kind, stack, after, written, tx } = change;
+  const { kind, stack, after, written } = change;
   const writers = writtenServices(change).filter(({ next }) => volumePatterns(next).length > 0);
   if (writers.length === 0) return [];
-  const records = new Map(dataRecords(tx).map((record) => [record.volume, record]));
+  const records = new Map(touchedRecords(change).map((record) => [record.volume, record]));
   const declaresStack = kind === 'deployment' || kind === 'stack rollback';
   const isWritten = (service: DeclaredService): boolean => written.has(nameOf(service));
   const undeclaredWriters = (declaresStack ? after : [])

@@ -3,38 +3,15 @@
 
 import { isDeepStrictEqual } from 'node:util';
 
-import {
-  containerLabelsOf,
-  containerOfSpec,
-  imageOfSpec,
-  nameOf,
-  serviceNetworks,
-  stackOf,
-  type Finding,
-  type Service,
-} from '../../../../api/index.js';
+import { nameOf, serviceNetworks, stackOf, type Finding, type Service } from '../../../../api/index.js';
 import { remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { SWARM_PROVIDER, TRAEFIK_IMAGE } from '../../../proxy/model/own-traefik.js';
+import { SWARM_PROVIDER } from '../../../proxy/model/own-traefik.js';
 import type { Change, Problem } from './change.js';
+import { allDefinitionsOf, flagsAndVariables, fullName, isTraefik, type Definition } from './traefik-definitions.js';
 
-const DEFINITION = /^traefik\.(http|tcp|udp)\.(router|middleware|service)s\.([^.]+)\.(.+)$/i;
 const REMEDY =
   'give it a name of its own in each stack, such as ${COMPOSE_PROJECT_NAME}-web, with the labels as a list';
-
-/** A router, middleware or service of Traefik, as the labels of one service define it. */
-interface Definition {
-  /** The swarm service that has the labels. */
-  readonly owner: Service;
-  /** Traefik's provider `swarm` reads the labels of services, and `docker` those of containers. */
-  readonly provider: 'swarm' | 'docker';
-  readonly protocol: string;
-  readonly kind: string;
-  readonly name: string;
-  readonly settings: Record<string, string>;
-  readonly rules: readonly string[];
-  readonly isEnabled: boolean;
-}
 
 /** Two swarm services that define the same Traefik name in conflicting ways. */
 interface Clash {
@@ -87,12 +64,10 @@ export function traefikFindings(tx: ReadTransaction, nowMs: number): readonly Fi
 
 function clashesIn(services: readonly Service[]): readonly Clash[] {
   const running = services.filter(({ spec }) => spec?.mode.case !== 'replicated' || spec.mode.value.replicas > 0n);
-  const definitions = running.flatMap((one) => [...definitionsOf(one, 'swarm'), ...definitionsOf(one, 'docker')]);
+  const definitions = running.flatMap(allDefinitionsOf);
   if (definitions.length === 0) return [];
   const traefiks = running.filter(isTraefik);
-  const byName = Map.groupBy(definitions, ({ provider, protocol, kind, name }) =>
-    [provider, protocol, kind, name].join(),
-  );
+  const byName = Map.groupBy(definitions, fullName);
   return [...byName].flatMap(([key, all]) =>
     all
       .toSorted((a, b) => nameOf(a.owner).localeCompare(nameOf(b.owner)))
@@ -126,34 +101,6 @@ function clashOf(a: Definition, b: Definition, traefiks: readonly Service[]): Om
   };
 }
 
-function definitionsOf(owner: Service, provider: Definition['provider']): readonly Definition[] {
-  const labels = provider === 'swarm' ? (owner.spec?.annotations?.labels ?? {}) : containerLabelsOf(owner.spec?.task);
-  const enable = labels['traefik.enable']?.toLowerCase();
-  const entries = Object.entries(enable === 'false' ? {} : labels).flatMap(([label, value]) => {
-    const [, protocol = '', kind = '', name, setting = ''] = DEFINITION.exec(label) ?? [];
-    if (name === undefined) return [];
-    return { protocol: protocol.toLowerCase(), kind: kind.toLowerCase(), name, setting: setting.toLowerCase(), value };
-  });
-  const rules = entries.flatMap(({ setting, value }) => (setting === 'rule' ? value : []));
-  const groups = Map.groupBy(entries, ({ protocol, kind, name }) => [protocol, kind, name].join());
-  return [...groups.values()].map((own) => {
-    const { protocol = '', kind = '', name = '' } = own[0] ?? {};
-    // A router without a `service` setting routes to its owner's Traefik service. Fill in that default, so that two
-    // routers with the same labels but different targets count as different.
-    const service = entries.find((one) => one.kind === 'service' && one.protocol === protocol)?.name ?? nameOf(owner);
-    const given = Object.fromEntries(own.map(({ setting, value }) => [setting, value]));
-    const settings = kind === 'router' ? { service, ...given } : given;
-    return { owner, provider, protocol, kind, name, settings, rules, isEnabled: enable === 'true' };
-  });
-}
-
-function isTraefik({ spec }: Service): boolean {
-  return (
-    TRAEFIK_IMAGE.test(imageOfSpec(spec?.task)) ||
-    flagsAndVariables(spec).some((word) => word.startsWith('--providers.'))
-  );
-}
-
 /**
  * Whether this Traefik's flags or variables show that it reads the provider's labels on all services. False if it is
  * configured by a file, whose content is not known here.
@@ -163,11 +110,6 @@ function readsAll({ spec }: Service, provider: Definition['provider']): boolean 
   if (words.length === 0 || words.some((word) => /constraints/i.test(word))) return false;
   const readsSwarm = words.some((word) => SWARM_PROVIDER.test(word));
   return provider === 'swarm' ? readsSwarm : !readsSwarm && spec?.mode.case !== 'global';
-}
-
-function flagsAndVariables(spec: Service['spec']): readonly string[] {
-  const { command = [], args = [], env = [] } = containerOfSpec(spec?.task) ?? {};
-  return [...command, ...args, ...env];
 }
 
 function shareNetwork(a: Service, b: Service): boolean {

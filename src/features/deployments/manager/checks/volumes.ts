@@ -1,13 +1,6 @@
 import { nameOf, type DataRecord } from '../../../../api/index.js';
-import {
-  dataRecords,
-  lastServer,
-  mountsLocalVolumes,
-  volumeSwitches,
-  VolumeUsers,
-  withUses,
-} from '../../../data/model/index.js';
-import { problemWith, writtenServices, type Change, type Problem } from './change.js';
+import { lastServer, mountsLocalVolumes, volumeSwitches, VolumeUsers, withUses } from '../../../data/model/index.js';
+import { problemWith, touchedRecords, writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 import { leftDirectories } from './left-directories.js';
 import { leftVolumes, rollbackAdvice, unusedKeptVolumes } from './left-volumes.js';
@@ -34,12 +27,13 @@ export function changedVolumes(change: Change): readonly Problem[] {
 }
 
 /** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */
-function abandonedDatabases({ tx, before, after }: Change): readonly DataRecord[] {
+function abandonedDatabases(change: Change): readonly DataRecord[] {
+  const { tx, before, after } = change;
   const unchanged = new Set(after);
   if (!before.some((service) => !unchanged.has(service) && mountsLocalVolumes(service))) return [];
   const earlier = new VolumeUsers(before);
   const later = new VolumeUsers(after);
-  return dataRecords(tx).filter(
+  return touchedRecords(change).filter(
     (record) => withUses(tx, record, later).isLeft && !withUses(tx, record, earlier).isLeft,
   );
 }
