@@ -3,7 +3,9 @@ import { describe, expect, it } from 'vitest';
 
 import {
   containerOfSpec,
-  MountSchema, NAMESPACE_LABEL, type Annotations,
+  MountSchema,
+  NAMESPACE_LABEL,
+  type Annotations,
   NodeRole,
   NodeSpec_Membership,
   ServiceSchema,

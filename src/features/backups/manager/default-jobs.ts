@@ -15,13 +15,14 @@ import { isStock } from '../../../specs/node-programs.js';
 import {
   by,
   runReconciler,
+  type Index,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
   type WriteTransaction,
 } from '../../../store/index.js';
 import { changedByItself, madeByItself } from '../../automation/model/index.js';
-import { DATA_KIND } from '../../data/model/index.js';
+import { DATA_KIND, servicesOf } from '../../data/model/index.js';
 import { beginRecord, preparedCron } from '../../jobs/manager/cron-requests.js';
 import { NAME_LENGTH_MAX, scheduleProblem } from '../../jobs/manager/index.js';
 import type { LeaderJobDeps } from '../../jobs/manager/leader-jobs.js';
@@ -56,6 +57,16 @@ const SCHEDULES = Array.from({ length: NIGHT.minutes }, (_, at) => {
   return `${minute % 60} ${Math.floor(minute / 60)} * * *`;
 });
 
+/** All backup jobs, and the default ones also by their volume and their schedule. */
+const JOBS: Index<Service> = {
+  keys: (job) => {
+    const volume = backedUpBy(job);
+    if (volume === undefined) return undefined;
+    return isDefaultBackup(job) ? ['all', `of ${volume}`, `at ${scheduleOf(job)}`] : 'all';
+  },
+  same: (a, b) => a.spec === b.spec,
+};
+
 /**
  * Keeps a default job for each volume that `wantedBackups` names, while the swarm has a repository. Such a job is in no
  * stack and no revision, so deployments neither see nor change it. Its spec has no keys: each run gets them.
@@ -87,10 +98,10 @@ export class DefaultJobs implements Component {
       const kept = new Set(wanted.map(({ record }) => byVolume.get(record.volume)));
       for (const job of jobs.filter((one) => !kept.has(one)))
         isolation.run(job.id, () => batch.update((tx) => removeDefaultJob(tx, job)));
-      const backupJobs = batch.update(allBackupJobs);
+      const jobsByStack = Map.groupBy(batch.update(allBackupJobs), ({ spec }) => stackOf(spec));
       for (const backup of wanted) {
         const { volume } = backup.record;
-        const series = seriesFor(backup.record, backupJobs);
+        const series = seriesFor(backup.record, jobsByStack.get(backup.record.stack) ?? []);
         isolation.run(volume, () => batch.update((tx) => this.#put(tx, backup, series, byVolume.get(volume))));
       }
     });
@@ -127,7 +138,7 @@ function removeDefaultJob(tx: WriteTransaction, job: Service): void {
 }
 
 function allBackupJobs(tx: ReadTransaction): readonly Service[] {
-  return tx.find('service', by.all()).filter((job) => backedUpBy(job) !== undefined);
+  return tx.find('service', by.key(JOBS, 'all'));
 }
 
 /** A stock node neither pauses nor dumps, so each backup of a running database would fail there. */
@@ -163,12 +174,11 @@ function hasSettings(job: Service, settings: JobSettings): boolean {
 function scheduleFor(tx: ReadTransaction, { record, schedule }: WantedBackup, old: Service | undefined): string {
   if (schedule !== undefined && scheduleProblem(schedule) === undefined) return schedule;
   if (SCHEDULES.includes(scheduleOf(old))) return scheduleOf(old);
-  const nightly = defaultJobs(tx).filter((job) => SCHEDULES.includes(scheduleOf(job)));
-  const partners = writtenWith(tx.find('service', by.all()), record.volume);
-  const partner = nightly.find((job) => partners.includes(backedUpBy(job) ?? ''));
+  const partners = writtenWith(servicesOf(tx, [record.volume]), record.volume);
+  const ofPartners = tx.find('service', by.or(...partners.map((volume) => by.key(JOBS, `of ${volume}`))));
+  const partner = ofPartners.find((job) => SCHEDULES.includes(scheduleOf(job)));
   if (partner !== undefined) return scheduleOf(partner);
-  const jobsAt = Map.groupBy(nightly, scheduleOf);
-  const countAt = (time: string): number => jobsAt.get(time)?.length ?? 0;
+  const countAt = (time: string): number => tx.find('service', by.key(JOBS, `at ${time}`)).length;
   return SCHEDULES.reduce((best, time) => (countAt(time) < countAt(best) ? time : best));
 }
 

@@ -3,7 +3,8 @@ import { by, type Index, type ReadTransaction } from '../../../store/index.js';
 import { privatePortsOf } from './private-ports.js';
 
 const PORTS: Index<Service> = {
-  keys: ({ spec, endpoint }) => numbersOf([...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? []), ...privatePortsOf(spec?.task)]),
+  keys: ({ spec, endpoint }) =>
+    numbersOf([...(spec?.endpoint?.ports ?? []), ...(endpoint?.ports ?? []), ...privatePortsOf(spec?.task)]),
   same: (a, b) => a.spec === b.spec && a.endpoint === b.endpoint,
 };
 
