@@ -54,7 +54,8 @@ export async function drainWithData(
     .map(({ name }) => name);
   let isMoving = true;
   try {
-    for (const { volumes, nodeId, hostname } of moves) await moveAndShow(session, { volumes, nodeId }, hostname);
+    for (const { volumes, nodeId, hostname, replace } of moves)
+      await moveAndShow(session, { volumes, nodeId, replace }, hostname);
     isMoving = false;
     await checkNothingLeft(session, node);
     await drain();

@@ -14,6 +14,7 @@ export function removalSteps(node: Node, name: string, nodes: readonly Node[], m
     `Node ${name} is drained, and can be removed:`,
     ...steps.map((step, at) => `  ${at + 1}. ${step}`),
     'Before you delete its disk, save what was not moved: bind mounts, and volumes that swarmctl data ls does not list.',
+    `To keep the node instead, as after an update or a reboot: ${commandLine(argv`swarmctl node activate ${name}`)}`,
   ];
   return withContextFlag(lines.join('\n'), manager);
 }

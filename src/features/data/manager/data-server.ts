@@ -143,7 +143,8 @@ export class DataServer implements Component {
         using _ = this.#locks.lock(request.volumes);
         return await assign(request, { ...this.#deps, copies: this.#copies }, signal);
       },
-      planDrain: (request, { signal }) => planDrain(request, this.#deps, this.#locks, signal),
+      planDrain: (request, { signal }) =>
+        planDrain(request, { ...this.#deps, copies: this.#copies }, this.#locks, signal),
       listStackData: ({ stack }, { signal }) => listStackVolumes(stack, this.#deps, signal),
       removeStackData: async (request, { signal }) => {
         using _ = this.#locks.lock([request.volume]);

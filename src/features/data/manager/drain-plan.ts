@@ -1,4 +1,6 @@
 import {
+  CopyCause,
+  CopyStanding,
   create,
   isRunnable,
   nameOf,
@@ -31,6 +33,7 @@ import {
   servicesOf,
 } from '../model/index.js';
 import type { VolumeLocks } from './volume-locks.js';
+import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkImages } from './move-images.js';
 import { checkCopying, checkFreeSpace, measured, type CopyPair } from './readiness.js';
@@ -49,6 +52,8 @@ import {
 /** How a drain's plan waits for nodes to reconnect, and for the clean-up after an interrupted move. */
 const SETTLING = { periodMs: 250, timeoutMs: 20_000 };
 
+type DrainDeps = DataDeps & { readonly copies: CopyFinder };
+
 type Source = Pick<CopyPair, 'from' | 'source'>;
 
 /**
@@ -57,7 +62,7 @@ type Source = Pick<CopyPair, 'from' | 'source'>;
  */
 export async function planDrain(
   request: PlanDrainRequest,
-  deps: DataDeps,
+  deps: DrainDeps,
   locks: VolumeLocks,
   signal: AbortSignal,
 ): Promise<PlanDrainResponse> {
@@ -89,7 +94,7 @@ class DrainPlan {
   constructor(
     private readonly request: PlanDrainRequest,
     private readonly trial: TrialScheduler,
-    private readonly deps: DataDeps,
+    private readonly deps: DrainDeps,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -108,8 +113,8 @@ class DrainPlan {
     const refusals = new Set<string>();
     for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, tied.map(nameOf)))) {
       try {
-        await this.#reserve(sources, nodeId, hostname);
-        this.moves.push({ ...move, nodeId, hostname });
+        const { replace } = await this.#reserve(sources, nodeId, hostname);
+        this.moves.push({ ...move, nodeId, hostname, replace });
         return;
       } catch (error) {
         if (this.signal.aborted || !(error instanceof SwarmError)) throw error;
@@ -152,7 +157,7 @@ class DrainPlan {
    * Reserves the node's disk space and resources for the volumes and their tasks.
    * @throws a SwarmError that says why they do not fit on the node.
    */
-  async #reserve(sources: readonly Source[], nodeId: string, hostname: string): Promise<void> {
+  async #reserve(sources: readonly Source[], nodeId: string, hostname: string): Promise<Pick<VolumeMove, 'replace'>> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
     store.view((tx) => {
@@ -171,13 +176,24 @@ class DrainPlan {
       checkCopying(pair);
     }
     const existing = pairs.flatMap(({ to, target }) => (target.exists ? to.volume : []));
-    checkReplacement({ volumes, replace: false }, existing, hostname);
+    const replace = existing.length > 0 && (await this.#areLeftUnchanged(existing, nodeId));
+    checkReplacement({ volumes, replace }, existing, hostname);
     const earlier = this.#pairs.filter(({ to }) => to.nodeId === nodeId);
     const last = pairs.at(-1);
     if (last !== undefined) checkFreeSpace([...earlier, ...pairs], last);
     await checkImages(pairs, this.deps, this.signal);
     store.view((tx) => this.#placeTasks(tx, volumes, nodeId));
     this.#pairs.push(...pairs);
+    return { replace };
+  }
+
+  /** Whether moves have left the node's copies of the volumes, and the current ones contain them. */
+  async #areLeftUnchanged(volumes: readonly string[], nodeId: string): Promise<boolean> {
+    const { copies } = await this.deps.copies.find({ volumes, detailsNodeId: nodeId }, FULL_SEARCH, this.signal);
+    return volumes.every((volume) => {
+      const copy = copies.find((one) => one.nodeId === nodeId && one.name === volume);
+      return copy?.standing === CopyStanding.CONTAINED && copy.departure?.cause === CopyCause.MOVE;
+    });
   }
 
   #placeTasks(tx: ReadTransaction, volumes: readonly string[], nodeId: string): void {
