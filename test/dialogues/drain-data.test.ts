@@ -57,6 +57,23 @@ it('spreads the volumes, keeps a group together, and drains the node', async () 
   expect(await run(DRAIN)).toContain(DONE);
 });
 
+it('drains each node in turn, and replaces only the copies that nothing has changed', async () => {
+  await run(service('a'), 'nodes w2', 'advance 5s');
+  expect(await run(DRAIN)).toContain('swarmctl node activate w1');
+  await run('node activate w1', 'advance 5s', DRAIN.replace('w1', 'w2'), 'node activate w2', 'advance 5s');
+  expect([places(), filesOn('w1', 'va')?.length]).toEqual([{ va: 'w1' }, 3]);
+  filesOn('w2', 'va')?.push('by hand');
+  expect(await dialogue.answer(DRAIN)).toContain('w2 has va already');
+});
+
+it('starts the volumes of a stack on one node, as far as they fit there', async () => {
+  const services = ['a', 'b', 'c', 'd'].map((name) => service(name, '--cpu-reservation 2.5 --detach', IN_STACK));
+  await run('nodes w2 w3 w4 cpus=8', ...services, 'advance 5s');
+  const { va, vb, vc, vd } = places();
+  expect([vb, vc]).toEqual([va, va]);
+  expect(vd).toMatch(new RegExp(`^(?!${va})w`));
+});
+
 it('lists a cron job in the plan without its runs', async () => {
   await run('image db:1 ends=10s');
   await run(service('a', '--replicas 0', ',com.swarmkit.cron=@daily'), 'service run a', 'advance 30s');

@@ -11,7 +11,7 @@ import {
   type Task,
 } from '../../api/index.js';
 import { containBug, type Random, type Supervisor } from '../../base/index.js';
-import { claimData, DataPlaces } from '../../features/data/model/data-places.js';
+import { claimData, DataPlaces, type StackData } from '../../features/data/model/data-places.js';
 import {
   DATA_KIND,
   EXTERNAL_KIND,
@@ -119,6 +119,16 @@ export class Affinities {
     } catch (error) {
       this.fail(error);
       return [];
+    }
+  }
+
+  /** See `DataPlaces.stackDataOf`. After an error, no node is preferred. */
+  stackDataOf(task: Task): StackData | undefined {
+    try {
+      return this.data.stackDataOf(task);
+    } catch (error) {
+      this.fail(error);
+      return undefined;
     }
   }
 

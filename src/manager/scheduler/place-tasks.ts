@@ -14,6 +14,7 @@ import { GroupPlacement, type PlacementContext } from './group-placement.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
 import type { RefusedGroup } from './refused-tasks.js';
 import { mountsPluginVolume, requestKey, type Requirements } from './requirements.js';
+import { stackHomes } from './stack-homes.js';
 
 /** Assigns a task to a node, or confirms the node that it was created with. */
 export interface Assignment {
@@ -81,7 +82,11 @@ export function* placeTasks(state: ClusterState, context: PlacingContext): Gener
     yield* placeGroup(state, error === '' ? [...group.values()] : group, context, error);
   }
   const groups = Map.groupBy(others, (task) => requestKey(task, !state.affinities.data.isEmpty));
-  for (const group of groups.values()) yield* placeGroup(state, group, context);
+  for (const group of groups.values()) {
+    const withStack = group.slice(0, 1).flatMap((task) => assignToStack(state, task, context));
+    if (withStack.length > 0) yield { decisions: withStack, effort: state.nodes.length + EFFORT_PER_TASK };
+    yield* placeGroup(state, group.slice(withStack.length), context);
+  }
 }
 
 function* inChunks(
@@ -210,6 +215,16 @@ function assignToCopies(state: ClusterState, tasks: readonly Task[], { nowMs }: 
   const placed = new Set(asBefore.map(({ task }) => task));
   const others = replicas.filter((task) => !placed.has(task));
   return [...asBefore, ...others.flatMap((task) => toUnusedCopy(task, affinities.nodesWithCopies(task)))];
+}
+
+/** Gives a task with a new volume the first of {@link stackHomes} that fits. */
+function assignToStack(state: ClusterState, task: Task, { random }: PlacingContext): readonly Assignment[] {
+  let pipeline: Pipeline | undefined;
+  for (const info of stackHomes(state, task, random)) {
+    pipeline ??= state.pipeline(task);
+    if (pipeline.passes(info)) return [assign(state, task, info, pipeline.required, CHOSEN)];
+  }
+  return [];
 }
 
 /**

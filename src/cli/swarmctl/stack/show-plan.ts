@@ -31,7 +31,7 @@ export async function showPlan(
   const isBrief = !flags.json && !report.isVerbose && view.showValues !== true;
   const notes = isBrief && !steps.some(reshapes) ? [] : lastingNotes;
   const repeated = new Set(steps.flatMap((step) => step.plan?.warnings ?? []));
-  const notices = messages
+  const notices = [...messages, ...steps.flatMap(({ dataNotices }) => dataNotices)]
     .filter(({ text }) => !repeated.has(text))
     .map((notice) => ({ ...notice, text: printable(notice.text) }));
   await report.tell(notes.map(printable));

@@ -4,6 +4,7 @@ import {
   isOnNode,
   isRunnable,
   nodeName,
+  stackOf,
   TaskState,
   type DataRecord,
   type ExternalRecord,
@@ -29,7 +30,15 @@ import {
   volumePatterns,
 } from './local-volumes.js';
 import { homeOfSpread, livesApart, outgrowsRecord, recordInSpread, spreadResources } from './spread-records.js';
-import { allowsNode, asksForRecord, isCacheOf, isLasting, mayHaveCopies, staysWithVolume } from './staying-volumes.js';
+import {
+  allowsNode,
+  asksForRecord,
+  isCacheOf,
+  isLasting,
+  mayHaveCopies,
+  singleVolumes,
+  staysWithVolume,
+} from './staying-volumes.js';
 import { mustHandOver } from './volume-handover.js';
 
 /** The node on which a task has to run because its local volumes are there. */
@@ -38,6 +47,14 @@ export interface DataPlace {
   readonly nodeId: string | undefined;
   /** The explanation that users see for a task that waits. */
   readonly why: string;
+}
+
+/** Where the single volumes of a stack are. */
+export interface StackData {
+  /** The node with the most volumes is first. */
+  readonly nodeIds: readonly string[];
+  /** The services whose volumes have no record yet, although a task may have just got a node. */
+  readonly unrecordedServiceIds: readonly string[];
 }
 
 interface NodeInfo {
@@ -137,6 +154,23 @@ export class DataPlaces {
   nodesWithCopies(task: Task): readonly string[] {
     if (this.#spread.size === 0) return [];
     return localVolumesOf(task).flatMap((volume) => this.#spread.get(volume)?.nodeIds ?? []);
+  }
+
+  /** Undefined unless the task will give a single volume of a stack its first node. */
+  stackDataOf(task: Task): StackData | undefined {
+    const service = this.#services.get(task.serviceId);
+    const stack = stackOf(service?.spec);
+    if (service === undefined || stack === undefined) return undefined;
+    const isUnrecorded = (one: Service): boolean =>
+      singleVolumes(one).length > 0 && !volumePatterns(one).some((volume) => this.#records.has(volume));
+    if (!isUnrecorded(service)) return undefined;
+    const fellows = [...this.#services.values()].filter(({ spec }) => stackOf(spec) === stack);
+    const records = [...new Set(fellows.flatMap(singleVolumes))].flatMap((volume) => this.#records.get(volume) ?? []);
+    const byNode = [...Map.groupBy(records, ({ nodeId }) => nodeId)].sort(([, a], [, b]) => b.length - a.length);
+    return {
+      nodeIds: byNode.map(([id]) => id),
+      unrecordedServiceIds: fellows.filter(isUnrecorded).map(({ id }) => id),
+    };
   }
 
   /** The records of the task's external volumes. It may only run on a node that has them all. */

@@ -4,6 +4,7 @@ import type { Node, Service } from '../../../api/index.js';
 import { mayRunOn } from '../../../specs/constraints.js';
 import { withoutPins } from '../../../specs/data-pin.js';
 import { isCronJob } from '../../../specs/job-kinds.js';
+import { memberOf } from '../../../specs/members.js';
 import { mountsOfVolume } from './database-mounts.js';
 import { declinesToKeep } from './kept-volumes.js';
 import { isPerSlot, staysWithData, storageIn, volumePatterns } from './local-volumes.js';
@@ -29,6 +30,16 @@ export function staysWithVolume(service: Declared, volume: string): boolean {
  */
 export function asksForRecord(service: Declared, volume: string): boolean {
   return staysWithVolume(service, volume) && !mayHaveCopies(service, volume);
+}
+
+/**
+ * The volumes that the service keeps on one node, for all its replicas. Empty if its replicas, or the members of its
+ * replicated group, have their own data, and so belong on different nodes.
+ */
+export function singleVolumes(service: Service): readonly string[] {
+  const patterns = volumePatterns(service);
+  if (memberOf(service) !== undefined || isSpread(service) || patterns.some(isPerSlot)) return [];
+  return patterns.filter((volume) => asksForRecord(service, volume));
 }
 
 /** Whether one of the services that mount the volume says that it is a cache, and none of them stays with it. */
