@@ -23,16 +23,24 @@ const NOT_FOR_WORKERS = [
 // If this fails, a module that workers load has begun to import from one that only managers need. A module is loaded
 // with all its imports, so move what workers need of it into a file of its own, or use import().
 it('lets a worker with the docker executor start without the code of a manager', async () => {
-  const options = {
-    input: 'src/cli/swarmd.ts',
-    resolve: { ...BUNDLE_OPTIONS.resolve, extensionAlias: { '.js': ['.ts', '.js'] } },
-  };
   const parts = ['src/executors/docker/index.ts', 'src/platform/network-process/client.ts'];
-  const loaded = await loadedModules(
-    options,
-    parts.map((path) => resolve(path)),
-  );
+  const loaded = await loadedBy('src/cli/swarmd.ts', parts);
   expect(loaded).toContain(resolve('src/executors/docker/executor.ts'));
   expect(NOT_FOR_WORKERS.filter((path) => !existsSync(path))).toEqual([]);
   expect(NOT_FOR_WORKERS.filter((path) => loaded.has(resolve(path)))).toEqual([]);
 }, 120_000);
+
+it('lets swarmctl list the nodes without the code of the other nouns', async () => {
+  const nouns = ['node', 'stack', 'service', 'data', 'cluster'].map((noun) => `src/cli/swarmctl/nouns/${noun}.ts`);
+  const loaded = await loadedBy('src/cli/swarmctl.ts', nouns.slice(0, 1));
+  expect(nouns.filter((path) => !existsSync(path))).toEqual([]);
+  expect(nouns.filter((path) => loaded.has(resolve(path)))).toEqual(nouns.slice(0, 1));
+}, 120_000);
+
+function loadedBy(input: string, parts: readonly string[]): Promise<ReadonlySet<string>> {
+  const options = { input, resolve: { ...BUNDLE_OPTIONS.resolve, extensionAlias: { '.js': ['.ts', '.js'] } } };
+  return loadedModules(
+    options,
+    parts.map((path) => resolve(path)),
+  );
+}

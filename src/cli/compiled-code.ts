@@ -1,7 +1,7 @@
 import { openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import { getHeapSpaceStatistics } from 'node:v8';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
@@ -30,8 +30,11 @@ type ProgramFile = (require: NodeJS.Require, path: string, exports: object) => v
  * @param parts names of the files that the program may load later.
  */
 export function runProgram(path: string, parts: readonly string[], saveAfterMs = SAVE_AFTER_MS): void {
+  const directory = dirname(path);
   // An update replaces the files of a program that runs. Open files stay readable.
-  const opened = new Map(parts.map((name) => join(dirname(path), name)).map((part) => [part, openSync(part, 'r')]));
+  const opened = new Map(parts.map((name) => `${directory}/${name}`).map((part) => [part, openSync(part, 'r')]));
+  const outside = createRequire(path);
+  const require = (id: string): unknown => (id.startsWith('./') ? load(directory + id.slice(1)) : outside(id));
   const unsaved = new Set<CompiledScript>();
   const loaded = new Map<string, object>();
   process.on('exit', () => {
@@ -52,8 +55,6 @@ export function runProgram(path: string, parts: readonly string[], saveAfterMs =
     const script = new CompiledScript(file, opened.get(file));
     unsaved.add(script);
     saving.refresh();
-    const outside = createRequire(file);
-    const require = (id: string): unknown => (id.startsWith('./') ? load(join(dirname(file), id)) : outside(id));
     const run = script.code.runInThisContext() as ProgramFile;
     run(Object.assign(require, outside), file, exports);
     return exports;

@@ -1,6 +1,6 @@
 import { canceled } from '../base/index.js';
-import { runSwarmctl } from './swarmctl/commands.js';
 import { processWorld } from './swarmctl/process-world.js';
+import { programFor } from './swarmctl/program-for.js';
 import { EXIT } from './swarmctl/program.js';
 
 const interrupted = new AbortController();
@@ -12,6 +12,7 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-void runSwarmctl(process.argv.slice(2), processWorld(interrupted.signal)).then((code) => {
-  process.exitCode = code;
+const args = process.argv.slice(2);
+void programFor(args, processWorld(interrupted.signal)).then(async (program) => {
+  process.exitCode = await program.run(args);
 });

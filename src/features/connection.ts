@@ -106,12 +106,16 @@ const SERVICES = {
 
 type ServiceClients = { readonly [Name in keyof typeof SERVICES]: RpcClient<(typeof SERVICES)[Name]> };
 
-/** A base class with one property for each row of the table. TypeScript cannot infer those from a loop. */
+/**
+ * A base class with one property for each row of the table. TypeScript cannot infer those from a loop. A client is made
+ * at its first use, because most commands need two or three.
+ */
 // oxlint-disable-next-line typescript/no-extraneous-class
 const WithServiceClients = class {
   constructor(channel: RpcChannel) {
     for (const [name, service] of Object.entries(SERVICES)) {
-      Object.assign(this, { [name]: createClient(service, channel) });
+      let client: unknown;
+      Object.defineProperty(this, name, { enumerable: true, get: () => (client ??= createClient(service, channel)) });
     }
   }
 } as new (

@@ -18,8 +18,11 @@ export function isTooOld(node: Pick<Node, 'description'>): boolean {
 
 /** Whether one version, such as `0.15.0+d496b76`, is of an earlier release than another. False if either names none. */
 export function isEarlierRelease(version: string | undefined, than: string | undefined): boolean {
-  const [one, other] = [version, than].map((text) => /^\d+\.\d+\.\d+/.exec(text ?? '')?.[0]);
-  return one !== undefined && other !== undefined && one.localeCompare(other, 'en', { numeric: true }) < 0;
+  const [one, other] = [version, than].map((text) => /^\d+\.\d+\.\d+/.exec(text ?? '')?.[0].split('.'));
+  if (one === undefined || other === undefined) return false;
+  // A numeric `localeCompare` would load Unicode's tables, which takes a tenth of a short command's time.
+  const differences = one.map((part, at) => Number(part) - Number(other[at]));
+  return (differences.find((difference) => difference !== 0) ?? 0) < 0;
 }
 
 /** @param who the side that is too old, such as `node w1`. */

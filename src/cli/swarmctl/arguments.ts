@@ -6,8 +6,17 @@ export interface KnownOption {
   readonly takesValue: boolean;
 }
 
+/** Global flags that take the next argument. */
+export const GLOBAL_WITH_VALUE: readonly string[] = ['-s', '--socket', '--context', '--format'];
+
 const TRUE = new Set(['true', 't', '1']);
 const FALSE = new Set(['false', 'f', '0']);
+
+/** The first argument after those that choose the manager or the format. It may be another flag. */
+export function firstWord([first, ...others]: readonly string[]): string | undefined {
+  if (first === undefined || !GLOBAL_WITH_VALUE.includes(first.split('=')[0] ?? '')) return first;
+  return firstWord(first.includes('=') ? others : others.slice(1));
+}
 
 /**
  * Accepts values for switches, as SwarmKit's tool does: `--tty=true` becomes `--tty`, and `--tty=false` becomes

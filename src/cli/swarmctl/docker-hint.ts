@@ -1,6 +1,7 @@
 import type { Command, CommanderError } from 'commander';
 
 import { pathOf } from '../command-tree.js';
+import { GLOBAL_WITH_VALUE } from './arguments.js';
 import { COMPOSE_COMMANDS } from './help/compose-commands.js';
 import { examplesOf } from './help/examples.js';
 
@@ -90,9 +91,6 @@ const PROJECT_NOUNS: readonly string[] = ['stack', 'service', 'task'];
 /** A verb that more nouns have says nothing about what the user wants. */
 const NOUNS_MAX = 2;
 
-/** Global flags that take the next argument. */
-const WITH_VALUE: readonly string[] = ['-s', '--socket', '--context', '--format'];
-
 /** The swarmctl equivalent of the docker flag, operand or command that this error refuses; undefined if there is none. */
 export function dockerHint(
   { code, message }: CommanderError,
@@ -114,7 +112,8 @@ export function findCommand(
   args: readonly string[],
 ): { readonly command: Command; readonly next?: string } {
   let command = root;
-  for (const next of args.filter((word, at) => !word.startsWith('-') && !WITH_VALUE.includes(args[at - 1] ?? ''))) {
+  const words = args.filter((word, at) => !word.startsWith('-') && !GLOBAL_WITH_VALUE.includes(args[at - 1] ?? ''));
+  for (const next of words) {
     const below = command.commands.find((one) => [one.name(), ...one.aliases()].includes(next));
     if (below === undefined) return { command, next };
     command = below;

@@ -116,6 +116,7 @@ export class CommandExit extends Error {
 /** The command line. It provides global flags, one connection per command, and uniform error reports. */
 export class Program {
   readonly #world: World;
+  readonly #whole: () => Promise<Program>;
   readonly #root: Tool;
   /** Help and version texts from commander. They are written after parsing. */
   readonly #printed: { out: string; err: string } = { out: '', err: '' };
@@ -124,8 +125,10 @@ export class Program {
   #session: Session | undefined;
   #isHelpComplete = false;
 
-  constructor(world: World) {
+  /** @param whole for a program with only some nouns: the one with all, because a hint may name any command. */
+  constructor(world: World, whole: () => Promise<Program> = async () => this) {
     this.#world = world;
+    this.#whole = whole;
     this.#root = new Tool('swarmctl')
       .description('Controls a swarm through one of its managers: by its control socket, or by a docker context.')
       .version(world.version, '-v, --version')
@@ -255,7 +258,7 @@ export class Program {
     }
     const isHelp = error instanceof CommanderError && error.code === 'commander.help';
     const isUsage = error instanceof CommanderError || error instanceof UsageError || error instanceof ArgumentError;
-    const hint = error instanceof CommanderError ? dockerHint(error, args, this.#root) : undefined;
+    const hint = error instanceof CommanderError ? dockerHint(error, args, (await this.#whole()).#root) : undefined;
     const shown =
       error instanceof CommanderError && hint !== undefined ? `${error.message.split('\n')[0]} (${hint})` : error;
     if (this.#session !== undefined) await this.#session.report.failure(shown);
