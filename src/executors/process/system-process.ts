@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 
-import { HAS_PROC, kernelBootId } from '../../platform/system/proc.js';
+import { fieldsAfterName, HAS_PROC, kernelBootId } from '../../platform/system/proc.js';
 import { errorCode, isMissing } from './files.js';
-import { ps } from './ps.js';
+import { ps } from '../../platform/system/ps.js';
 
 /** Identifies a process, even if its id is used again later. */
 export interface ProcessIdentity {
@@ -10,14 +10,6 @@ export interface ProcessIdentity {
   /** Clock ticks between boot and the start of the process, or without /proc the date of that start. */
   readonly startTime: string;
   readonly bootId: string;
-}
-
-/**
- * The fields of /proc/PID/stat after the name, which may contain spaces and parentheses. The first is the state. Source:
- * proc(5).
- */
-export function fieldsAfterName(stat: string): readonly string[] {
-  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
 /** The identity of a running process. Undefined if there is none, or only a zombie. */

@@ -2,12 +2,12 @@ import { readdir, readFile } from 'node:fs/promises';
 
 import type { TaskSample, UsageSample } from '../../agent/exec/index.js';
 import { measureMachine, TICK_MS } from '../../platform/system/machine-usage.js';
-import { HAS_PROC } from '../../platform/system/proc.js';
+import { fieldsAfterName, HAS_PROC } from '../../platform/system/proc.js';
 import { readJson } from '../../base/index.js';
 import { readIfExists } from './files.js';
 import { taskPaths, type Directories } from './paths.js';
-import { ps, psTimeMs } from './ps.js';
-import { fieldsAfterName, type ProcessIdentity } from './system-process.js';
+import { ps, psTimeMs } from '../../platform/system/ps.js';
+import type { ProcessIdentity } from './system-process.js';
 
 /** The key of the page size in a process's auxiliary vector. Source: getauxval(3). */
 const AT_PAGESZ = 6n;

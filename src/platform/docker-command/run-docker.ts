@@ -8,6 +8,7 @@ import { Code, SwarmError } from '../../base/index.js';
 import type { Router } from '../../engine-api/index.js';
 import type { DockerResult, RunOptions } from '../../features/compose/client/docker-command.js';
 import { HttpServer } from '../http/http-server.js';
+import { endWithDescendants } from './end-with-descendants.js';
 
 /** Settings that would lead the docker command to another engine. */
 const OTHER_ENGINE = /^DOCKER_(HOST|CONTEXT|TLS|TLS_VERIFY|CERT_PATH|API_VERSION)$/;
@@ -49,11 +50,13 @@ export function spawnDocker(
 ): Promise<DockerResult> {
   return new Promise((resolve, reject) => {
     const output = isShown && mask === undefined ? process.stderr.fd : 'pipe';
-    const child = spawn('docker', args, {
-      env,
-      signal,
-      stdio: [input === undefined ? 'inherit' : 'pipe', output, output],
-    });
+    signal.throwIfAborted();
+    const child = spawn('docker', args, { env, stdio: [input === undefined ? 'inherit' : 'pipe', output, output] });
+    const interrupt = (): void => {
+      endWithDescendants(child);
+      reject(signal.reason as Error);
+    };
+    signal.addEventListener('abort', interrupt);
     let out = '';
     let err = '';
     if (isShown && mask !== undefined) {
@@ -70,7 +73,10 @@ export function spawnDocker(
     // A command that fails early does not read its input.
     child.stdin?.on('error', () => undefined).end(input);
     child.on('error', (error) => reject(startError(error)));
-    child.on('close', (code) => resolve({ code: code ?? 1, out, err }));
+    child.on('close', (code) => {
+      signal.removeEventListener('abort', interrupt);
+      resolve({ code: code ?? 1, out, err });
+    });
   });
 }
 

@@ -8,6 +8,14 @@ export function aboutOwnProcess(file: string): string {
   return HAS_PROC ? readFileSync(`/proc/self/${file}`, 'latin1') : '';
 }
 
+/**
+ * The fields of /proc/PID/stat after the name, which may contain spaces and parentheses. The first is the state. Source:
+ * proc(5).
+ */
+export function fieldsAfterName(stat: string): readonly string[] {
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+}
+
 /** Changes when the machine restarts. Empty on a system that does not tell. */
 export function kernelBootId(): string {
   const path = '/proc/sys/kernel/random/boot_id';

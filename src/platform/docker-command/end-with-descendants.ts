@@ -1,0 +1,62 @@
+import type { ChildProcess } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+
+import { SECOND_MS } from '../../base/index.js';
+import { fieldsAfterName, HAS_PROC } from '../system/proc.js';
+import { ps } from '../system/ps.js';
+
+/** The time in which an interrupted command may clean up. CI systems kill a cancelled job after about ten seconds. */
+const GRACE_MS = 3 * SECOND_MS;
+
+/**
+ * Asks a command to end, and kills it with all that it has started if it is still there after a while, or when this
+ * process exits. The command has no process group to kill, because it must keep the terminal for the prompts of ssh.
+ */
+export function endWithDescendants(child: ChildProcess): void {
+  if (child.pid === undefined) return;
+  // They are listed first, because a process that outlives its parent gets another one.
+  const family = withDescendants([child.pid]);
+  const killAll = (): void => {
+    for (const pid of withDescendants(family)) kill(pid);
+  };
+  const timer = setTimeout(killAll, GRACE_MS);
+  process.on('exit', killAll);
+  child.on('close', () => {
+    clearTimeout(timer);
+    process.off('exit', killAll);
+  });
+  child.kill('SIGTERM');
+}
+
+function withDescendants(pids: readonly number[]): readonly number[] {
+  const processes = allProcesses();
+  const family = new Set(pids);
+  // The set grows while the loop runs.
+  for (const member of family) {
+    for (const [pid = member, parent] of processes) if (parent === member) family.add(pid);
+  }
+  return [...family];
+}
+
+/** Each process with its parent. A container may lack `ps`, and macOS has no /proc. */
+function allProcesses(): readonly (readonly number[])[] {
+  if (!HAS_PROC) return ps(['-A'], ['pid', 'ppid']).map((words) => words.map(Number));
+  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
+  return pids.flatMap((pid) => {
+    try {
+      const [, parent] = fieldsAfterName(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+      return [[Number(pid), Number(parent)]];
+    } catch {
+      // It has ended meanwhile.
+      return [];
+    }
+  });
+}
+
+function kill(pid: number): void {
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // It has ended meanwhile.
+  }
+}
