@@ -15,9 +15,9 @@ async function idleWorld() {
   const world = await ClusterWorld.begin();
   const { cluster, engines: events, clock } = world;
   const router = new ClassicRouter({ version: '1.2.9' }, { cluster, events, host: HOST, clock, log: SILENT_LOGGER });
-  const ask = async (method: string, target: string, body: object = {}): Promise<HttpResponse> => {
+  const ask = async (method: string, target: string, body: object | string = {}): Promise<HttpResponse> => {
     const [path = '', query = ''] = target.split('?');
-    const bytes = new TextEncoder().encode(JSON.stringify(body));
+    const bytes = new TextEncoder().encode(typeof body === 'string' ? body : JSON.stringify(body));
     const request = { method, path, query: new URLSearchParams(query), headers: new Map(), signal: NEVER };
     const answer = await world.wait(
       router.handle({ ...request, body: async () => bytes, chunks: () => ReadableStream.from([bytes]) }),
@@ -34,6 +34,17 @@ async function idleWorld() {
 }
 
 describe('creating a container', () => {
+  it.each([
+    [1_000, 201],
+    [1_001, 400],
+    [9_000, 400],
+  ])('answers a body with an unknown key and %i levels with %i', async (depth, status) => {
+    const { world, ask } = await idleWorld();
+    await using _ = world;
+    const body = `{"Image":"busybox","Other":${'['.repeat(depth - 1)}${']'.repeat(depth - 1)}}`;
+    expect((await ask('POST', '/containers/create', body)).status).toBe(status);
+  });
+
   it('takes a single call to an engine, and two more when there is time', async () => {
     const { world, ask, calls } = await idleWorld();
     await using _ = world;
@@ -84,4 +95,11 @@ describe('creating a container', () => {
     expect((await ask('POST', '/containers/create?name=web', { Image: 'nginx' })).status).toBe(201);
     expect(world.cluster.images('nginx')).toHaveLength(1);
   });
+});
+
+it('refuses a build argument that is no text', async () => {
+  const { world, ask } = await idleWorld();
+  await using _ = world;
+  const nested = `${'['.repeat(9_000)}${']'.repeat(9_000)}`;
+  expect((await ask('POST', `/build?buildargs={"a":${nested}}`)).status).toBe(400);
 });

@@ -1,8 +1,11 @@
 import { invalid, isObject } from '../../base/index.js';
-import { checkJsonSyntax, JSON_DEPTH_MAX, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
+import { checkJsonSyntax, type HttpRequest, type HttpResponse } from '../../engine-api/index.js';
 import type { ProgressLine } from '../cluster/types.js';
 import { withDocumentedNames } from './field-names.js';
 import { describeError } from './refusal.js';
+
+/** Bodies go on to an engine with their unknown keys, and `JSON.stringify` overflows the stack at some thousand levels. */
+const DEPTH_MAX = 1_000;
 
 /** Parses the request's body as a JSON object, whatever its content type. @throws SwarmError InvalidArgument. */
 export async function readObject(request: Pick<HttpRequest, 'body'>): Promise<Readonly<Record<string, unknown>>> {
@@ -14,11 +17,11 @@ export async function readObject(request: Pick<HttpRequest, 'body'>): Promise<Re
 /** Parses the first value of a text. Most texts are one valid value, and need no check of each character. */
 function parseFirst(text: string): unknown {
   try {
-    if (text.length <= JSON_DEPTH_MAX) return JSON.parse(text) as unknown;
+    if (text.length <= 2 * DEPTH_MAX) return JSON.parse(text) as unknown;
   } catch {
     // The check below tells what is wrong, or where the first value ends.
   }
-  const checked = checkJsonSyntax(text);
+  const checked = checkJsonSyntax(text, DEPTH_MAX);
   if (checked.kind === 'empty') throw invalid('EOF');
   if (checked.kind === 'error') throw invalid(checked.message);
   return JSON.parse(text.slice(0, checked.end)) as unknown;

@@ -1,6 +1,6 @@
 export * from './api-error.js';
 export * from './json.js';
-export { checkJsonSyntax, JSON_DEPTH_MAX } from './json-syntax.js';
+export { checkJsonSyntax } from './json-syntax.js';
 export * from './json-stream.js';
 export * from './message.js';
 export * from './query.js';

@@ -14,8 +14,8 @@ const PLAIN_TEXT = /[^"\\\u0000-\u001f]*/y;
 const ESCAPES = new Set(['"', '\\', '/', 'b', 'f', 'n', 'r', 't']);
 
 /** Checks the first value of a text and returns its end. */
-export function checkJsonSyntax(text: string): JsonSyntax {
-  const scanner = new Scanner(text);
+export function checkJsonSyntax(text: string, depthMax = JSON_DEPTH_MAX): JsonSyntax {
+  const scanner = new Scanner(text, depthMax);
   scanner.space();
   if (scanner.atEnd) return { kind: 'empty' };
   try {
@@ -30,10 +30,12 @@ export function checkJsonSyntax(text: string): JsonSyntax {
 /** Scans one value without recursion. Throws a SyntaxError with Go's text. */
 class Scanner {
   readonly #text: string;
+  readonly #depthMax: number;
   position = 0;
 
-  constructor(text: string) {
+  constructor(text: string, depthMax: number) {
     this.#text = text;
+    this.#depthMax = depthMax;
   }
 
   get atEnd(): boolean {
@@ -64,7 +66,7 @@ class Scanner {
       this.#scalar(first);
       return false;
     }
-    if (open.length >= JSON_DEPTH_MAX) throw new SyntaxError('exceeded max depth');
+    if (open.length >= this.#depthMax) throw new SyntaxError('exceeded max depth');
     this.position++;
     this.space();
     if (this.#text[this.position] === (first === '{' ? '}' : ']')) {

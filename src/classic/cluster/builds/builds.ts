@@ -1,4 +1,13 @@
-import { Code, errorText, invalid, isSwarmError, SwarmError, toSwarmError, type Clock } from '../../../base/index.js';
+import {
+  Code,
+  errorText,
+  invalid,
+  isObject,
+  isSwarmError,
+  SwarmError,
+  toSwarmError,
+  type Clock,
+} from '../../../base/index.js';
 import type { Engine } from '../../model/index.js';
 import { readBuildPlacement, type PlacementRequest } from '../../placement/index.js';
 import { systemOfImage } from '../engine-texts.js';
@@ -104,7 +113,7 @@ function readArgs(text: string | null): Readonly<Record<string, string | null>> 
     throw new SwarmError(Code.INVALID_ARGUMENT, `buildargs: not JSON: ${errorText(error)}`, { cause: error });
   }
   if (value === null) return {};
-  if (typeof value !== 'object' || Array.isArray(value)) {
+  if (!isObject(value) || !Object.values(value).every((one) => one === null || typeof one === 'string')) {
     throw invalid('buildargs: must be a JSON object of names and values');
   }
   return value as Readonly<Record<string, string | null>>;
