@@ -140,6 +140,17 @@ describe('a create request', () => {
     });
   });
 
+  it.each([
+    ['a new task', {}, undefined, 1_000],
+    ['a task that stands by for an old one', { standby: {} }, undefined, 200],
+    ['a task that starts beside an old one', { hasWayBack: true }, undefined, 200],
+    ['a task with a start interval', { standby: {} }, durationFromMs(3_000), 3_000],
+  ])('sets the time between the early probes of %s', (_what, fields, startInterval, expectedMs) => {
+    const labels = { 'com.swarmkit.first-start': 'patient' };
+    const task = taskOf({ labels, healthcheck: { interval: durationFromMs(30_000), startInterval } }, fields);
+    expect(createRequest(task, LOCAL)).toMatchObject({ Healthcheck: { StartInterval: expectedMs * 1e6 } });
+  });
+
   it('converts entries of the hosts file, and leaves out malformed ones', () => {
     const hosts = ['10.0.0.1 a alias', 'lonely', '::1  b'];
     expect(createRequest(taskOf({ hosts }), LOCAL)).toMatchObject({

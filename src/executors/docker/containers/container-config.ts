@@ -84,7 +84,7 @@ function configOf(task: Task, container: ContainerSpec, surroundings: ContainerS
   const ports = nodePorts(task, surroundings);
   const written = container.healthcheck && healthcheckOf(container.healthcheck);
   const options = containerOptions(task);
-  const check = options.waitsForFirstHealth ? withEarlyProbes(written ?? {}) : written;
+  const check = options.waitsForFirstHealth ? withEarlyProbes(written ?? {}, task) : written;
   return {
     Image: imageName(container.image),
     Labels: containerLabels(task),

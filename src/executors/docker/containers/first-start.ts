@@ -13,15 +13,27 @@ const NS_PER_MS = 1e6;
  */
 const EARLY_INTERVAL_MS = 1_000;
 
+/**
+ * The interval for a task of an update, for which the user waits, and often the visitors too. The engine cannot slow
+ * down later. So other tasks keep the longer one: after a reboot they all start at once, and at its very first start a
+ * database may pass a quick probe with the temporary server that initializes it.
+ */
+const UPDATE_INTERVAL_MS = 200;
+
 /** After this time its probes slow down to the usual interval. */
 const EARLY_PERIOD_MS = 10 * 60_000;
 
 /** The health check of a patient task. The engine fills in the rest from the image, and needs no `Test` for that. */
-export function withEarlyProbes({ StartPeriod = 0, StartInterval = 0, ...check }: HealthSettings): HealthSettings {
+export function withEarlyProbes(
+  { StartPeriod = 0, StartInterval = 0, ...check }: HealthSettings,
+  { standby, hasWayBack }: Task,
+): HealthSettings {
+  const isOfUpdate = standby !== undefined || hasWayBack === true;
+  const intervalMs = isOfUpdate ? UPDATE_INTERVAL_MS : EARLY_INTERVAL_MS;
   return {
     ...check,
     StartPeriod: Math.max(StartPeriod, EARLY_PERIOD_MS * NS_PER_MS),
-    StartInterval: StartInterval || Math.min(check.Interval || Infinity, EARLY_INTERVAL_MS * NS_PER_MS),
+    StartInterval: StartInterval || Math.min(check.Interval || Infinity, intervalMs * NS_PER_MS),
   };
 }
 
