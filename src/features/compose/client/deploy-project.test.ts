@@ -260,7 +260,7 @@ describe('a stack that changes after the plan', () => {
 
 it.each<[string, typeof answers]>([
   ['install docker 23', { '--version': { out: 'Docker version 20.10.24' } }],
-  ['install Compose 2', { version: { code: 1 } }],
+  ['install Compose 2', { version: { code: 1 }, config: { code: 125, err: 'unknown flag: --project-name' } }],
   ['not a socket on this machine', { context: { out: 'ssh://other' } }],
   ['build failed', { build: { code: 1 } }],
   ["under sudo, docker has root's", { push: { code: 1 } }],

@@ -53,6 +53,7 @@ import { readBuildFile } from './build-inputs.js';
 import { ComposeCli, type BuildFlags, type ProjectDeps, type ProjectFlags } from './compose-cli.js';
 import type { Toolchain } from './deps.js';
 import { editedVariableLosses, rememberSeen } from './edited-variables.js';
+import { explainMissingCompose } from './environment-checks.js';
 import { ImageFinder } from './image-finder.js';
 import { pullNewImages } from './image-volumes.js';
 import {
@@ -166,7 +167,7 @@ export async function readyProject(
     offerTakeover: services === undefined ? offerTakeover : undefined,
     services,
   };
-  const first = await prepare(deps);
+  const first = await prepare(deps).catch((error: unknown) => explainMissingCompose(toolchain, error));
   const spared = await servicesToSpare(compose, first, flags);
   if (isOnlyShown(flags)) {
     await showOnly(deps, { ...first, flags, spared }, review);

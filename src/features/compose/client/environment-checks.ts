@@ -1,5 +1,5 @@
 import { networkName } from '../../../api/index.js';
-import { Code, SwarmError } from '../../../base/index.js';
+import { Code, isSwarmError, SwarmError } from '../../../base/index.js';
 import { readAdopted } from '../../adoption/client/adopted-project.js';
 import { DATA_KIND, dataRecordIn } from '../../data/model/index.js';
 import type { DeployTarget } from '../model/placement.js';
@@ -9,33 +9,48 @@ import type { DockerCommand } from './docker-command.js';
 /** The oldest supported major version of the docker command. It is the first whose stack files may have jobs. */
 const DOCKER_MAJOR_MIN = 23;
 
+const DOCKER_NEEDED = `docker ${DOCKER_MAJOR_MIN} or later (package docker-ce-cli)`;
+const COMPOSE_NEEDED = 'Compose 2 or later (package docker-compose-plugin)';
+
 interface Info {
   readonly Architecture: string;
   readonly Swarm?: { readonly NodeID?: string; readonly Cluster?: { readonly ID?: string } | null };
 }
 
-/**
- * Checks that the docker command and Compose are installed and new enough. Returns the address of the engine that they
- * use.
- */
-export async function checkTools(
-  { connection, manager, machine }: Pick<ComposeDeps, 'connection' | 'manager' | 'machine'>,
-  docker: DockerCommand,
-): Promise<string> {
+type ToolDeps = Pick<ComposeDeps, 'connection' | 'manager' | 'machine'>;
+
+/** Checks that the docker command is installed and new enough. Returns the address of the engine that it uses. */
+export async function checkDocker(deps: ToolDeps, docker: DockerCommand): Promise<string> {
+  const { connection, manager, machine } = deps;
   const ask = (...args: readonly string[]) => docker.run(args, {}, connection.signal);
-  const [cli, compose, context] = await Promise.all([
+  const [cli, context] = await Promise.all([
     ask('--version'),
-    ask('compose', 'version', '--short'),
     ask('context', 'inspect', '--format={{.Endpoints.docker.Host}}'),
   ]);
-  const lacking = [
-    ...(majorOf(cli.out) >= DOCKER_MAJOR_MIN ? [] : [`docker ${DOCKER_MAJOR_MIN} or later (package docker-ce-cli)`]),
-    ...(compose.code === 0 && majorOf(compose.out) >= 2 ? [] : ['Compose 2 or later (package docker-compose-plugin)']),
-  ];
-  if (lacking.length > 0)
-    throw dockerCommandError(machine, `to deploy a Compose project, install ${lacking.join(' and ')}`);
+  if (majorOf(cli.out) < DOCKER_MAJOR_MIN) {
+    const lacking = (await hasCompose(deps, docker)) ? [DOCKER_NEEDED] : [DOCKER_NEEDED, COMPOSE_NEEDED];
+    throw installationError(machine, lacking);
+  }
   if (context.code !== 0 && manager.context === undefined) throw dockerCommandError(machine, `docker: ${context.err}`);
   return context.out.trim();
+}
+
+/**
+ * Throws the error with which reading a project has failed, or a better one if Compose is missing or too old. Compose
+ * is checked only now, because it takes as long to tell its version as to read a project.
+ */
+export async function explainMissingCompose(toolchain: Toolchain, error: unknown): Promise<never> {
+  if (!isSwarmError(error, Code.INVALID_ARGUMENT) || (await hasCompose(toolchain, toolchain.docker))) throw error;
+  throw installationError(toolchain.machine, [COMPOSE_NEEDED]);
+}
+
+async function hasCompose({ connection }: ToolDeps, docker: DockerCommand): Promise<boolean> {
+  const { code, out } = await docker.run(['compose', 'version', '--short'], {}, connection.signal);
+  return code === 0 && majorOf(out) >= 2;
+}
+
+function installationError(machine: ComposeDeps['machine'], lacking: readonly string[]): SwarmError {
+  return dockerCommandError(machine, `to deploy a Compose project, install ${lacking.join(' and ')}`);
 }
 
 /**

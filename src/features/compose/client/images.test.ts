@@ -229,9 +229,9 @@ describe('the programs of a changed deployment', () => {
     return [...Map.groupBy(starts, ({ atMs }) => atMs).values()].map((step) => step.map(({ name }) => name).sort());
   }
 
-  it('are ten, in five steps', async () => {
+  it('are nine, in five steps', async () => {
     expect(await stepsFor('FROM base\nCOPY . /')).toEqual([
-      ['--version', 'compose version', 'context'],
+      ['--version', 'context'],
       ['compose config', 'compose config', 'compose config'],
       ['buildx', 'compose build'],
       ['tag'],

@@ -7,7 +7,7 @@ import { unlessUnknown } from '../../leader-abilities.js';
 import { isSamePlace } from '../model/project-disk.js';
 import type { ComposeDeps, Toolchain } from './deps.js';
 import { withContext, withoutEngine, type DockerCommand, type EngineAccess } from './docker-command.js';
-import { checkEngine, checkTools } from './environment-checks.js';
+import { checkDocker, checkEngine } from './environment-checks.js';
 
 /** Maps the architectures that engines report to BuildKit's names for them. */
 const PLATFORMS: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64', armv7l: 'arm/v7' };
@@ -43,7 +43,7 @@ function inShellsFolder(machine: ComposeDeps['machine'], docker: DockerCommand):
 }
 
 async function onManager(deps: ComposeDeps, docker: DockerCommand, opened: DisposableStack): Promise<Toolchain> {
-  const address = await checkTools(deps, docker);
+  const address = await checkDocker(deps, docker);
   checkEngine(deps, address);
   return { ...deps, docker, engine: opened.use(deps.machine.openEngine(address)), address, isAdmin: true };
 }
@@ -66,7 +66,7 @@ async function throughContext(
   // the clearest.
   const login = Promise.all([connection.health.check({}, connection.call), tunnelsEngine(connection)]);
   login.catch(() => undefined);
-  const [usual, inspected] = await Promise.all([checkTools(deps, docker), docker.run(inspect, {}, signal)]);
+  const [usual, inspected] = await Promise.all([checkDocker(deps, docker), docker.run(inspect, {}, signal)]);
   const [, canTunnel] = await login;
   const address = inspected.out.trim();
   const tunnelled =
