@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
+import { DAY_MS } from '../../base/index.js';
+import { KEPT_IMAGE_HEADER } from '../../features/images/model/image-names.js';
 import { network, NOW_MS } from '../../manager/control-api/fixture.test-helper.js';
 import { ApiError } from '../http/index.js';
 import type { MachineCall, MachineEngine, MachineGreeting } from './machine-engine.js';
@@ -566,4 +568,39 @@ test("hides the swarm's password if a registry repeats it in the lookup of a dig
   const world = new RoutesWorld(new FakeEngine({ [`GET ${path}`]: ApiError.ofStatus(401, 'open-sesame is wrong') }));
   world.logins.set('a.org/web:1', btoa('{"password":"open-sesame"}'));
   expect(await world.get(path)).toMatchObject({ status: 401, body: { message: '(hidden) is wrong' } });
+});
+
+describe('the look-up of an image that a stack keeps', () => {
+  const answer = { Descriptor: { digest: 'sha256:new' } };
+
+  function registryWith(image: string) {
+    const path = `/distribution/${image}/json`;
+    const engine = new FakeEngine({ [`GET ${path}`]: answer });
+    const world = new RoutesWorld(engine);
+    world.logins.set(image, btoa('{}'));
+    /** Returns how often the registry has been asked so far. */
+    const lookUp = async (keptImage?: string): Promise<number> => {
+      const headers = keptImage === undefined ? {} : { [KEPT_IMAGE_HEADER]: keptImage };
+      expect(await world.send('GET', path, undefined, { headers })).toMatchObject({ status: 200, body: answer });
+      return engine.calls.filter((call) => call.endsWith(path)).length;
+    };
+    return { world, lookUp };
+  }
+
+  test('asks Docker Hub once a day for an official image', async () => {
+    const { world, lookUp } = registryWith('redis:8');
+    expect([await lookUp('old'), await lookUp('old')]).toEqual([1, 1]);
+    await world.clock.advance(DAY_MS);
+    expect([await lookUp('old'), await lookUp('old')]).toEqual([2, 2]);
+  });
+
+  test('asks again once the stack has another image, and whenever the answer is needed', async () => {
+    const { lookUp } = registryWith('redis:8');
+    expect([await lookUp('old'), await lookUp('newer'), await lookUp(), await lookUp()]).toEqual([1, 2, 3, 4]);
+  });
+
+  test.each(['ann/web:1', 'a.org/library/web:1'])('asks each time for %s, which the user may push', async (image) => {
+    const { lookUp } = registryWith(image);
+    expect([await lookUp('old'), await lookUp('old')]).toEqual([1, 2]);
+  });
 });

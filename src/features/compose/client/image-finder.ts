@@ -89,10 +89,13 @@ export class ImageFinder {
     const isInNoRegistry = isSwarmImage(name) || name.startsWith('sha256:') || referenceIn(name) === undefined;
     if (isInNoRegistry) return { policy, answer: UNASKED };
     if (policy === 'built' && !this.#pushed.has(name)) {
-      const answer = isPlan || isNeeded ? UNASKED : await this.#ask(name, registryAuth, false);
+      const answer = isPlan || isNeeded ? UNASKED : await this.#ask(name, { registryAuth });
       return { policy, answer: answer.kind === 'found' ? answer : UNASKED };
     }
-    const answer = await this.#ask(name, registryAuth, isNeeded);
+    const keptImage = policy === 'keep' && isSettled(use) ? (use.held[0]?.image ?? '') : '';
+    // The name has its digest, and the stack runs it already: no answer could change the specs or add a note.
+    if (keptImage !== '' && name.includes('@') && !use.hasNewUser) return { policy, answer: UNASKED };
+    const answer = await this.#ask(name, { registryAuth, isNeeded, keptImage });
     const digest = this.#runningDigest(name, answer);
     if (digest !== undefined) return { policy, answer: { platforms: [], ...answer, kind: 'found', digest } };
     if (answer.kind === 'found' || policy === 'built') return { policy, answer };
@@ -118,8 +121,8 @@ export class ImageFinder {
    * Asks the registry for the image's digest. Unless the specs need the answer (`isNeeded`), it only serves for a note,
    * and the call has a short timeout.
    */
-  #ask(name: string, registryAuth: string, isNeeded: boolean): Promise<RegistryAnswer> {
-    return registryAnswer(this.#deps.connection, this.#deps.engine, name, { registryAuth, isNeeded });
+  #ask(name: string, options: Parameters<typeof registryAnswer>[3]): Promise<RegistryAnswer> {
+    return registryAnswer(this.#deps.connection, this.#deps.engine, name, options);
   }
 
   /**

@@ -14,6 +14,8 @@ import { type ImageInspect } from '../../../platform/docker-client/index.js';
 import { bindService } from '../../../rpc/index.js';
 import { abilityLabels, CONTAINERS_ABILITY, PROTOCOL_LEVEL } from '../../../specs/abilities.js';
 import { by } from '../../../store/index.js';
+import type { ImageSource } from '../../images/client/image-source.js';
+import { KEPT_IMAGE_HEADER } from '../../images/model/image-names.js';
 import { localImagesOf, runImagesOf, withBuildersFirst } from '../model/builds.js';
 import { emptyEntry } from '../model/project-disk.js';
 import type { Named, ProjectService } from '../model/project.js';
@@ -27,6 +29,8 @@ let services: Named<ProjectService>;
 /** The engine's images by name, and the registry's digests or errors. */
 let images: Map<string, ImageInspect>;
 let registry: Map<string, string | Code>;
+/** For each look-up in the registry: the image that the stack keeps anyway, or `needed`. */
+let lookUps: string[];
 /** An image that the engine fails to inspect. */
 let unreadable: string;
 /** What the next build yields, and what a build of only its `FROM` does. */
@@ -105,6 +109,7 @@ beforeEach(async () => {
   await putNode('n1', 'x86_64');
   [services, result, variables, files, calls] = [{ web: { build: {} } }, imageOf('own'), {}, [], []];
   [images, registry, answers] = [new Map(), new Map(), { n1: OfferedNode_Answer.HAS_IMAGE }];
+  lookUps = [];
   isPushDenied = false;
   unreadable = '';
   hasOwnLogin = false;
@@ -143,7 +148,10 @@ beforeEach(async () => {
     [Symbol.dispose]: () => undefined,
   });
   world.openEngine = () => ({
-    json: async <T>({ path }: { readonly path: string }) => engineAnswer(path) as T,
+    json: async <T>({ path, headers }: Parameters<ImageSource['json']>[0]) => {
+      if (path.startsWith('/distribution')) lookUps.push(headers?.[KEPT_IMAGE_HEADER] ?? 'needed');
+      return engineAnswer(path) as T;
+    },
     stream: () => ReadableStream.from([]),
     [Symbol.dispose]: () => undefined,
   });
@@ -623,6 +631,19 @@ describe('an image of a registry', () => {
     expect((await deploy('--plan')).out).toContain('shop_web: changes');
     await deploy('--yes --detach --replace-running');
     expect(allImages()).toEqual([`m:latest@${NEW}`, `m:latest@${NEW}`]);
+  });
+
+  it.each([
+    ['lets the manager repeat an answer for a tag that the stack keeps', { image: 'm:1' }, [`m:1@${OLD}`]],
+    ['is looked up anew if it is followed', { image: 'm:1', pull_policy: 'always' }, ['needed']],
+    ['is not looked up again if the file has its digest', { image: `m:1@${OLD}` }, []],
+  ])('%s', async (_what, web, expected) => {
+    services = { web };
+    registry.set(web.image, OLD);
+    await deploy();
+    expect(lookUps.splice(0)).toEqual(['needed']);
+    expect(await deploy('--plan')).toMatchObject({ code: 0, out: expect.not.stringContaining('shop_web: changes') });
+    expect(lookUps).toEqual(expected);
   });
 
   it('is followed with the login of the docker command if the swarm has none', async () => {

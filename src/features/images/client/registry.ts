@@ -1,6 +1,7 @@
 import { create, PlatformSchema, type Platform } from '../../../api/index.js';
 import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
 import type { Connection } from '../../connection.js';
+import { KEPT_IMAGE_HEADER } from '../model/image-names.js';
 import type { ImageSource } from './image-source.js';
 
 /**
@@ -24,14 +25,19 @@ interface Distribution {
  * Has an engine ask the image's registry. A manager prefers the swarm's login to `registryAuth`. Only `missing` says
  * that the registry lacks the image.
  * @param isNeeded whether to wait for as long as the answer takes.
+ * @param keptImage the image that the caller keeps under this name, if the answer only serves for a note.
  */
 export async function registryAnswer(
   { clock, signal }: Pick<Connection, 'clock' | 'signal'>,
   engine: ImageSource,
   name: string,
-  { registryAuth = '', isNeeded = false } = {},
+  { registryAuth = '', isNeeded = false, keptImage = '' } = {},
 ): Promise<RegistryAnswer> {
-  const ask = (limited: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, registryAuth, limited);
+  const headers = {
+    ...(registryAuth !== '' && { 'X-Registry-Auth': registryAuth }),
+    ...(keptImage !== '' && { [KEPT_IMAGE_HEADER]: keptImage }),
+  };
+  const ask = (limited: AbortSignal): Promise<RegistryAnswer> => askRegistry(engine, name, headers, limited);
   try {
     return await (isNeeded ? ask(signal) : within(clock, ADVICE_MS, signal, ask));
   } catch (error) {
@@ -43,10 +49,9 @@ export async function registryAnswer(
 async function askRegistry(
   engine: ImageSource,
   name: string,
-  registryAuth: string,
+  headers: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<RegistryAnswer> {
-  const headers = registryAuth === '' ? {} : { 'X-Registry-Auth': registryAuth };
   const path = `/distribution/${name}/json`;
   const found = await engine.json<Distribution>({ method: 'GET', path, headers }, signal);
   return { kind: 'found', digest: found.Descriptor.digest, platforms: platformsIn(found) };

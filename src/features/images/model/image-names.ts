@@ -1,5 +1,11 @@
 import { parseImageReference, type ImageReference } from '../../../api/index.js';
 
+/**
+ * A header for the look-up of a digest, with the image that a stack keeps whatever the answer is. The manager may then
+ * repeat a recent answer.
+ */
+export const KEPT_IMAGE_HEADER = 'x-swarm-kept-image';
+
 /** One spelling for each name, which is the docker command's: `redis:latest` for `docker.io/library/redis`. */
 export function plainName(image: string): string {
   const reference = referenceIn(image);
@@ -13,6 +19,12 @@ export function plainName(image: string): string {
 export function isImageOf(image: string, name: string): boolean {
   const plain = plainName(image);
   return plain === name || plain.startsWith(`${name}@`);
+}
+
+/** Whether it is one of Docker Hub's official images, which are public, and which no user of the swarm can push. */
+export function isOfficialImage(image: string): boolean {
+  const reference = referenceIn(image);
+  return reference?.domain === 'docker.io' && reference.path.startsWith('library/');
 }
 
 export function digestOf(image: string): string | undefined {
