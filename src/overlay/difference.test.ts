@@ -10,7 +10,6 @@ const ENTRY = { kind: 'neighbour', name: 'a dev t', tunnel: 't', mac: 'm' } as c
 const SECRET = { kind: 'association', name: 'a', secret: 's' } as const;
 const LONE = {
   kind: 'balancer',
-  localEndpoints: [],
   name: '',
   balancer: 'b',
   isInternal: false,

@@ -37,7 +37,12 @@ type NetworkItem =
   | Named<'veth', { mtu: number }>
   /** A veth pair to the engine's bridge. `address`: that of the namespace there, with the prefix length. */
   | Named<'uplink', Pick<GatewayBridge, 'bridge' | 'gateway'> & { address: string }>
-  | Named<'balancer', Balancing & { localEndpoints: readonly LocalMac[] }>
+  | Named<'balancer', Balancing>
+  /**
+   * A container on this node, named by its address. No rule needs its MAC address, but ARP caches must learn of a new
+   * one. Only the process holds it.
+   */
+  | Named<'local-mac', { mac: string }>
   /** The sockets of a name server, named by its address. They end with the process. */
   | Named<'name-server'>;
 
@@ -114,12 +119,6 @@ interface Isolated {
 /** A task, with the veth pair or tunnel that leads to it from the bridge. */
 export interface BridgedTask {
   readonly device: string;
-  readonly address: string;
-  readonly mac: string;
-}
-
-/** A container on this node. No rule needs its MAC address, but ARP caches must learn of a new one. */
-export interface LocalMac {
   readonly address: string;
   readonly mac: string;
 }

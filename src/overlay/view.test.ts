@@ -57,7 +57,9 @@ it('gives an address to the younger of two tasks, unless its node is silent', ()
 
 it('lists the MAC addresses of the containers on this node, and of no others', () => {
   const own = testEndpoint(BLUE, 5);
-  expect(viewWith([own, testEndpoint(BLUE, 6)]).localEndpoints).toEqual([{ address: own.address, mac: own.mac }]);
+  expect(viewWith([own, testEndpoint(BLUE, 6)]).localMacs).toEqual([
+    { kind: 'local-mac', name: own.address, mac: own.mac },
+  ]);
 });
 
 it('resolves a name to the tasks while one of them has the virtual address', () => {

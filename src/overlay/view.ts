@@ -1,6 +1,6 @@
 import { taskIdIn, type gossip } from '../api/index.js';
 import type { TableEntry } from '../gossip/index.js';
-import type { Balancing, BridgedTask, EntryNode, Item, LocalMac } from './items.js';
+import type { Balancing, BridgedTask, EntryNode, Item } from './items.js';
 import { NetworkNames } from './names.js';
 import type { LeaderNews } from './node-spec.js';
 import { subnetWith, version6Of, type OverlayPlan } from './plan.js';
@@ -42,7 +42,7 @@ export interface NetworkView extends Pick<Balancing, 'services' | 'ports' | 'end
   /** The tunnels' entries for their endpoints. */
   readonly routes: readonly Item[];
   /** The containers on this node. */
-  readonly localEndpoints: readonly LocalMac[];
+  readonly localMacs: readonly Item[];
   /** By address: when the youngest task on another node that has taken it over was created. */
   readonly takeovers: ReadonlyMap<string, number>;
   /** The proxy's tasks on other nodes. */
@@ -76,10 +76,11 @@ export function viewOf(plan: OverlayPlan, ownHost: string, state: GossipState): 
     hosts: [...new Set(remote.map(({ host }) => host))],
     entries: plan.isIngress ? entryNodes(peers) : [],
     routes: remote.flatMap((peer) => routesTo(plan, peer)),
-    localEndpoints: peers
+    localMacs: peers
       .filter((peer) => peer.host === ownHost && !isBalancer(peer))
-      .flatMap(({ address, mac }) => withVersion6(plan, address).map((one) => ({ address: one, mac })))
-      .sort((a, b) => (a.address < b.address ? -1 : 1)),
+      .flatMap(({ address, mac }) =>
+        withVersion6(plan, address).map((name): Item => ({ kind: 'local-mac', name, mac })),
+      ),
     takeovers: new Map(remote.flatMap(({ address, heirSinceMs }) => (heirSinceMs > 0 ? [[address, heirSinceMs]] : []))),
     proxies: remote.filter((peer) => peer.role === 'proxy' && !isBalancer(peer)).map(bridged),
     balancers: remote.filter(isBalancer).map(bridged),

@@ -49,8 +49,8 @@ export function wantedNetwork(facts: NetworkFacts): readonly FoundItem[] | undef
   if (!view.isSynced) return withOthers(items, found);
   const { isInternal } = plan;
   const ports = keptAtBalancer(view.ports, gatewayBridge);
-  const reachable = { endpoints: view.endpoints, localEndpoints: view.localEndpoints };
-  return [...items, { kind: 'balancer', name: '', balancer, isInternal, services, ports, ...reachable }];
+  const balancing = { balancer, isInternal, services, ports, endpoints: view.endpoints };
+  return [...items, ...view.localMacs, { kind: 'balancer', name: '', ...balancing }];
 }
 
 function clampOf(plan: OverlayPlan, source: string, linkMtu = Infinity): readonly Item[] {

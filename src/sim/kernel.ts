@@ -1,8 +1,8 @@
 import { itemKey, placeKey, type Item, type ItemId, type ItemOf, type MachineListener } from '../overlay/index.js';
 import type { Container, Place } from '../overlay/index.js';
 
-/** Kinds that are sockets. Each process has its own. */
-export const SOCKETS: ReadonlySet<Item['kind']> = new Set(['name-server', 'reservation', 'relay']);
+/** Kinds that end with their process, as sockets do. Each process has its own. */
+export const SOCKETS: ReadonlySet<Item['kind']> = new Set(['name-server', 'local-mac', 'reservation', 'relay']);
 /** Kinds that are tables of rules. Only the process that wrote one knows what it holds. */
 export const RULES: ReadonlySet<Item['kind']> = new Set([
   'balancer',

@@ -13,7 +13,7 @@ const COMMANDS: readonly (readonly Item['kind'][])[] = [
   ['neighbour', 'forward'],
   ['balancer', 'entrance', 'fence', 'shield', 'delivery', 'names'],
   ['return-routes'],
-  ['name-server', 'reservation', 'relay'],
+  ['name-server', 'local-mac', 'reservation', 'relay'],
 ];
 
 /** The third and fourth byte of an answer that says "no such name". Source: RFC 1035. */

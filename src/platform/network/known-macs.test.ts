@@ -1,24 +1,14 @@
 import { expect, it } from 'vitest';
 
-import type { Item, ItemOf } from '../../overlay/index.js';
+import type { Item } from '../../overlay/index.js';
 import { KnownMacs } from './known-macs.js';
 
 const ADDRESS = '10.0.1.3';
 const [OLD_MAC, NEW_MAC] = ['02:42:0a:00:01:03', '02:00:00:00:00:01'];
 const BRIDGE: Item = { kind: 'bridge', name: '', mac: '02:42:0a:00:01:02' };
 const VIRTUAL: Item = { kind: 'address', name: `${ADDRESS}/32` };
-const NOBODY: ItemOf<'balancer'> = {
-  kind: 'balancer',
-  name: '',
-  balancer: '10.0.1.2',
-  isInternal: false,
-  services: [],
-  ports: [],
-  endpoints: [],
-  localEndpoints: [],
-};
 
-const here = (mac: string): Item => ({ ...NOBODY, localEndpoints: [{ address: ADDRESS, mac }] });
+const here = (mac: string): Item => ({ kind: 'local-mac', name: ADDRESS, mac });
 const elsewhere = (mac: string): Item => ({
   kind: 'neighbour',
   name: `${ADDRESS} dev vx-blue`,
@@ -38,7 +28,7 @@ it.for([
 ] as const)('names an address once that passes, after a pause, from %s', ([, before, after]) => {
   const macs = new KnownMacs();
   expect(macs.note([BRIDGE, before])).toEqual([]);
-  expect(macs.note([NOBODY], [before])).toEqual([]);
+  expect(macs.note([], [before])).toEqual([]);
   expect(macs.note([after])).toEqual([ADDRESS]);
   expect(macs.note([BRIDGE, after])).toEqual([]);
 });
@@ -46,7 +36,7 @@ it.for([
 it('does not name an address that keeps its MAC address on another node', () => {
   const macs = new KnownMacs();
   macs.note([BRIDGE, here(OLD_MAC)]);
-  expect(macs.note([NOBODY, elsewhere(OLD_MAC)])).toEqual([]);
+  expect(macs.note([elsewhere(OLD_MAC)])).toEqual([]);
 });
 
 it('names an address again when its old holder stops answering', () => {

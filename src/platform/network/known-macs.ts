@@ -37,9 +37,8 @@ export class KnownMacs {
 }
 
 function entriesIn(items: readonly FoundItem[], bridgeMac: string): readonly Entry[] {
-  const local = itemsOf(items, 'balancer').flatMap(({ localEndpoints }) => localEndpoints);
   return [
-    ...local.map(({ address, mac }): Entry => ({ address, holder: 'container', mac })),
+    ...itemsOf(items, 'local-mac').map(({ name, mac }): Entry => ({ address: name, holder: 'container', mac })),
     ...itemsOf(items, 'neighbour').map(({ name, mac }): Entry => ({ ...ofTunnel(name), mac })),
     ...namesOf(items, 'address').map((name): Entry => ({ ...ofBridge(name), mac: bridgeMac })),
   ];

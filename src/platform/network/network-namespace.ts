@@ -40,6 +40,8 @@ export class NetworkNamespace {
   readonly #clamp: Clamp;
   readonly #isolation = new Isolation();
   readonly #macs = new KnownMacs();
+  /** By address. */
+  readonly #localMacs = new Map<string, Item>();
 
   constructor(
     private readonly key: string,
@@ -78,6 +80,7 @@ export class NetworkNamespace {
       ...isolation,
       ...(tuned ? [{ kind: 'tuning', name: '' } as const] : []),
       ...servers,
+      ...this.#localMacs.values(),
     ];
   }
 
@@ -88,6 +91,8 @@ export class NetworkNamespace {
     if (namesOf(remove, 'bridge').length > 0) return this.#remove();
     if (put.some(isReplaceable)) this.#endPrograms();
     for (const { mac } of itemsOf(put, 'bridge')) await this.#putBridge(mac);
+    for (const item of itemsOf(put, 'local-mac')) this.#localMacs.set(item.name, item);
+    for (const address of namesOf(remove, 'local-mac')) this.#localMacs.delete(address);
     await runAll([
       () => this.#clamp.apply(namespace, changes),
       () => this.#isolation.apply(namespace, changes),
@@ -110,6 +115,7 @@ export class NetworkNamespace {
   /** Closes all sockets and programs, which would keep the namespace alive. */
   close(): void {
     this.#closeNameServers(this.nameServers.keys());
+    this.#localMacs.clear();
     this.#devices.close();
     this.#endPrograms();
   }

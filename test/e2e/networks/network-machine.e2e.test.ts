@@ -236,15 +236,16 @@ requires({ root: true, netns: true })('an address that gets another MAC address'
     ports: [],
     services: [],
   } as const;
-  const nobody: Item = { ...rules, endpoints: [], localEndpoints: [] };
+  const nobody: Item = { ...rules, endpoints: [] };
   /** The items that give the address to each kind of holder. */
   const holders = {
     'the load balancer': (): readonly Item[] => [nobody, { kind: 'address', name: `${address}/32` }],
     'a task here': (mac: string): readonly Item[] => [
-      { ...rules, endpoints: [address], localEndpoints: [{ address, mac }] },
+      { ...rules, endpoints: [address] },
+      { kind: 'local-mac', name: address, mac },
     ],
     'a task elsewhere': (mac: string): readonly Item[] => [
-      { ...rules, endpoints: [address], localEndpoints: [] },
+      { ...rules, endpoints: [address] },
       { kind: 'neighbour', name: `${address} dev vx-blue`, tunnel: 'vx-blue', mac },
     ],
   };

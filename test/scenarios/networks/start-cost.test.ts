@@ -12,6 +12,8 @@ interface Work {
   /** How often a place was compared with what it should hold. */
   readonly comparisons: number;
   readonly changes: number;
+  /** How often the rules of a network were replaced. Each time starts `nft`, the most expensive of the programs. */
+  readonly balancers: number;
 }
 
 /** A quiet swarm, in which each host has a task in each of so many networks. */
@@ -45,6 +47,7 @@ async function workToStart(world: World, services: number): Promise<Work> {
     decisions: perHost(decide.mock.calls.length),
     comparisons: perHost(comparisons.mock.calls.length),
     changes: perHost(changes.mock.calls.length),
+    balancers: perHost(changes.mock.calls.filter(([, { put }]) => put.some(({ kind }) => kind === 'balancer')).length),
   };
 }
 
@@ -55,6 +58,15 @@ describe('the network process of a host', () => {
     expect(work.decisions).toBeLessThanOrEqual(23);
     expect(work.comparisons).toBeLessThanOrEqual(32);
     expect(work.changes).toBeLessThanOrEqual(9);
+    // For the new network, and for the task of each host. A container that takes no connections yet needs no rule.
+    expect(work.balancers).toBeLessThanOrEqual(3);
+  });
+
+  it('makes about five decisions and two changes for each host that starts a task at the same time', async () => {
+    const work = await workToStart(await swarmOf(12, 0), 1);
+    expect(work.decisions).toBeLessThanOrEqual(67);
+    expect(work.changes).toBeLessThanOrEqual(28);
+    expect(work.balancers).toBeLessThanOrEqual(13);
   });
 
   it('makes few decisions and changes for a stack of ten services', async () => {
@@ -62,5 +74,6 @@ describe('the network process of a host', () => {
     expect(work.decisions).toBeLessThanOrEqual(110);
     expect(work.comparisons).toBeLessThanOrEqual(100);
     expect(work.changes).toBeLessThanOrEqual(44);
+    expect(work.balancers).toBeLessThanOrEqual(23);
   });
 });

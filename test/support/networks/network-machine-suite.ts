@@ -76,7 +76,6 @@ const BALANCER: ItemOf<'balancer'> = {
     targets: [{ address: REMOTE, port: 80 }],
   })),
   endpoints: [OWN, REMOTE],
-  localEndpoints: [{ address: OWN, mac: '02:42:0a:00:01:05' }],
 };
 
 const RELAY: ItemOf<'relay'> = {
@@ -99,6 +98,7 @@ export const SAMPLES: Readonly<
       { kind: 'tuning', name: '' },
       { kind: 'clamp', name: '', mtu: 1_370 },
       BALANCER,
+      { kind: 'local-mac', name: OWN, mac: '02:42:0a:00:01:05' },
       NEIGHBOUR,
       FORWARD,
       TUNNEL,
@@ -140,7 +140,7 @@ export const SAMPLES: Readonly<
 };
 
 const RULES = new Set(['balancer', 'clamp', 'entrance', 'fence', 'guard', 'shield', 'names']);
-const SOCKETS = new Set(['name-server', 'reservation', 'relay']);
+const SOCKETS = new Set(['name-server', 'local-mac', 'reservation', 'relay']);
 
 /** The tests that every {@link NetworkMachine} must pass. Call it in a `describe`. */
 export function testNetworkMachine(make: () => MachineFixture, hasEsp = true): void {
