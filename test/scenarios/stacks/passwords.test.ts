@@ -141,13 +141,17 @@ describe('a new password of a database', () => {
     await shop.swarm.succeed('service update shop_web --env DATABASE_URL=postgres://reader:third@db/shop');
   });
 
-  it('gets a warning if the stack was removed, and has left its volume', async () => {
+  it('is refused if the stack was removed, and has left its volume, where the old one is not', async () => {
     const shop = await PasswordSwarm.start();
     await shop.swarm.succeed('stack rm shop');
-    expect(await changePassword(shop, 'second')).toContain(FIRST_START);
+    await shop.store('second');
+    expect(await shop.deploy()).toMatch(new RegExp(`${FIRST_START}.*shop_pg has had another value.* --lose`));
+    await shop.store('first');
+    expect(await shop.deploy()).toBe('');
+    expect([shop.isStopped, shop.isLockedOut]).toEqual([false, false]);
   });
 
-  it('gets none if the server has never run, and so has no files', async () => {
+  it('is accepted if the server has never run, and so has no files', async () => {
     const { swarm } = await PasswordSwarm.start();
     swarm.service = { prepareError: 'no password' };
     await swarm.succeed('service create --name new --image postgres:17 --volume new:/var/lib/postgresql/data --detach');

@@ -12,6 +12,7 @@ import {
 import { compareTexts } from '../../../base/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
+import { accountDigests } from './accounts.js';
 import { byLastUse } from './data-records.js';
 import { mountsOfVolume } from './database-mounts.js';
 import { databaseOf } from './databases.js';
@@ -45,7 +46,7 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
     last === undefined ? [] : services.filter((service) => continuesDatabase(service, last, record, users));
   const isLeft = last !== undefined && continuingServers.length === 0 && hasFiles(tx, record);
   if (isLeft) return { ...record, stack, externalIn, isLeft };
-  const servers = serversAmong(services, continuingServers, { ...record, stack });
+  const servers = serversAmong(tx, services, continuingServers, { ...record, stack });
   const others = services.flatMap((service) =>
     usesOf(service, volume).filter(
       (use) => !servers.some((one) => one.service === use.service && one.target === use.target),
@@ -87,6 +88,7 @@ function continuesDatabase(service: Service, last: VolumeUse, record: DataRecord
  * deployment of the project switches to a volume of its own, the database is not reported as unused.
  */
 function serversAmong(
+  tx: ReadTransaction,
   services: readonly Service[],
   continuingServers: readonly Service[],
   { volume, stack, writerServiceIds }: DataRecord,
@@ -121,6 +123,7 @@ function serversAmong(
         ...userOf(service),
         target,
         serverDirectory: directory,
+        account: accountDigests(tx, service.spec, volume),
       }),
     );
 }

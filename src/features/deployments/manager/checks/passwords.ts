@@ -14,14 +14,12 @@ import { cutAt, listOf } from '../../../../base/index.js';
 import { isCronJob, isDeclared } from '../../../../specs/job-kinds.js';
 import { lossOfKind, withLossId } from '../../../../specs/losses.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
+import { ACCOUNT, accountDigest, accountOf, textIn } from '../../../data/model/accounts.js';
 import { dataRecord, lastServer, programOf, servedFiles } from '../../../data/model/index.js';
 import { firstStartVariablesOf, isForDatabase, passwordsOf } from '../../../data/model/passwords.js';
 import { problemWith, writtenServices, type Change, type Problem, type WrittenService } from './change.js';
 import { hasNeverRun } from './never-ran.js';
 import { setPasswordCommand } from './password-commands.js';
-
-/** Those of the variables of a first start that clients log in with. */
-const ACCOUNT = /_(PASSWORD(_HASH)?|USER(NAME)?|DB|DATABASE)(_FILE)?$/;
 
 /** Finds the changes after which a database would reject its clients: the server's account changes, or only a client's. */
 export function lockouts(change: Change): readonly Problem[] {
@@ -56,7 +54,7 @@ export function lossesOfSecret(tx: ReadTransaction, old: Secret, data: Uint8Arra
 
 function changedAccounts({ tx, before }: Change, { name, old, next }: WrittenService): readonly Problem[] {
   const files = servedFiles(next.spec);
-  const account = accountOf(tx, next);
+  const account = accountOf(tx, next.spec);
   if (files === undefined || account.size === 0) return [];
   const servesTheFiles = ({ spec }: Service): boolean => {
     const own = servedFiles(spec);
@@ -64,31 +62,57 @@ function changedAccounts({ tx, before }: Change, { name, old, next }: WrittenSer
   };
   // After a rename, another service has run the database on these files so far.
   const server = old !== undefined && servesTheFiles(old) ? old : before.find(servesTheFiles);
-  if (server === undefined) {
-    // A removed service has left no variables to compare with. It has no clients that work now, either.
-    const record = dataRecord(tx, files.source);
-    if (record === undefined || lastServer(record) === undefined) return [];
+  if (server === undefined) return accountsAfterRemoval(tx, next, files.source);
+  const earlier = accountOf(tx, server.spec);
+  const changed = changedVariables(
+    account,
+    (key) => earlier.get(key)?.value,
+    (value) => value,
+  );
+  if (changed.length === 0 || !hasDatabase(tx, server)) return [];
+  return changed.map((variable) => problemWith(name, accountLoss(server, next, variable)));
+}
+
+/** Compares a server with the removed one that has left its database in the volume. */
+function accountsAfterRemoval(tx: ReadTransaction, next: Service, volume: string): readonly Problem[] {
+  const name = nameOf(next);
+  const record = dataRecord(tx, volume);
+  const earlier = record && lastServer(record)?.account;
+  if (earlier === undefined || record?.isNew === true) return [];
+  const account = accountOf(tx, next.spec);
+  if (!Object.keys(earlier).some((key) => key.includes('PASSWORD'))) {
+    // The record may be from before the digests, or the server has never started for want of a password.
     const variables = listOf([...account.values()].map(({ variable }) => variable));
     const text = `${name} reads ${variables} only at its first start, so its database keeps the values that it has had`;
     return [{ service: name, text }];
   }
-  const earlier = accountOf(tx, server);
-  const user = earlier.get('POSTGRES_USER')?.value ?? 'postgres';
-  const defaults: Readonly<Record<string, string>> = { POSTGRES_USER: user, POSTGRES_DB: user };
-  const changed = [...account].filter(([key, { value }]) => value !== (earlier.get(key)?.value ?? defaults[key]));
-  if (changed.length === 0 || !hasDatabase(tx, server)) return [];
-  return changed.map(([, { variable }]) => problemWith(name, accountLoss(server, next, variable)));
+  const changed = changedVariables(
+    account,
+    (key) => earlier[key],
+    (value) => accountDigest(volume, value),
+  );
+  return changed.map((variable) => {
+    const text = `${name} reads ${variable} only at its first start, and the database in volume ${volume} has had another value`;
+    const remedy =
+      'deploy with the earlier value, and change it afterwards; for an empty database, mount another volume';
+    return problemWith(name, lossOfKind(DataLoss_Kind.SETTING, `${name}.${variable}`, text, remedy));
+  });
 }
 
-/** The values of a server's account, by keys that stay if a value moves into a secret or gets MariaDB's name. */
-function accountOf(tx: ReadTransaction, { spec }: Service): ReadonlyMap<string, { variable: string; value: string }> {
-  const entries = [...firstStartVariablesOf(spec)].flatMap(([variable, given]) => {
-    const value = (variable.endsWith('_FILE') && textIn(tx.get('secret', given)?.spec?.data)) || given;
-    const key = variable.replace(/_FILE$/, '').replace(/^MARIADB/, 'MYSQL');
-    // `lostPasswords` names an empty one.
-    return ACCOUNT.test(variable) && value !== '' ? [[key, { variable, value }] as const] : [];
-  });
-  return new Map(entries);
+/**
+ * The variables of an account that differ from an earlier one.
+ * @param comparable brings a value into the form in which `earlierOf` has it.
+ */
+function changedVariables<T>(
+  account: ReturnType<typeof accountOf>,
+  earlierOf: (key: string) => T | undefined,
+  comparable: (value: string) => T,
+): readonly string[] {
+  const user = earlierOf('POSTGRES_USER') ?? comparable('postgres');
+  const defaults: Readonly<Record<string, T>> = { POSTGRES_USER: user, POSTGRES_DB: user };
+  return [...account].flatMap(([key, { variable, value }]) =>
+    comparable(value) === (earlierOf(key) ?? defaults[key]) ? [] : variable,
+  );
 }
 
 function accountLoss(server: Service, next: Service, variable: string): DataLoss {
@@ -153,9 +177,4 @@ function isOfClient(variable: string): boolean {
 /** Whether the service will start tasks again by itself. A plain job runs only when it is deployed. */
 function runsAgain(service: Service): boolean {
   return isDeclared(service) && (!isJob(service) || isCronJob(service));
-}
-
-/** A secret's data as the images read them, without the line ends at their end. */
-function textIn(data: Uint8Array | undefined): string {
-  return new TextDecoder().decode(data).replace(/\n+$/, '');
 }
