@@ -3,6 +3,7 @@ import type { RouteContext } from './context.js';
 import type { EventLog } from './event-log.js';
 import { containerNetworkRoutes } from './container-networks.js';
 import { controlRoutes } from './control.js';
+import { DeployingClients } from './deploying-clients.js';
 import { eventRoutes } from './events.js';
 import { logRoutes } from './logs.js';
 import { machineRoutes } from './machine.js';
@@ -25,12 +26,13 @@ export type { SystemInfo } from './system-info.js';
 
 /** All routes of the Engine API that swarm mode needs. */
 export function engineRoutes(context: RouteContext, events: EventLog): readonly Route[] {
+  const deploying = new DeployingClients();
   return [
-    ...systemRoutes(context),
+    ...systemRoutes(context, deploying),
     ...swarmRoutes(context),
     ...controlRoutes(context),
     ...nodeRoutes(context),
-    ...serviceRoutes(context),
+    ...serviceRoutes(context, deploying),
     ...taskRoutes(context),
     ...logRoutes(context),
     ...secretRoutes(context),

@@ -41,6 +41,7 @@ import {
 } from '../http/index.js';
 import { commonFilters } from './common-filters.js';
 import { managerCall, type RouteContext } from './context.js';
+import type { DeployingClients } from './deploying-clients.js';
 import { resolveNetworks } from './networks.js';
 import { randomName } from './random-name.js';
 import { resolveService } from './resolve.js';
@@ -57,13 +58,13 @@ const MODE_WORDS: Readonly<Record<string, string>> = {
 };
 
 /** Routes under `/services`, except for logs. */
-export function serviceRoutes(context: RouteContext): readonly Route[] {
+export function serviceRoutes(context: RouteContext, deploying: DeployingClients): readonly Route[] {
   return [
     { method: 'GET', path: '/services', handler: (request) => listServices(context, request) },
     { method: 'GET', path: '/services/:id', handler: (request) => inspectService(context, request) },
     { method: 'POST', path: '/services/create', handler: (request) => createService(context, request) },
     { method: 'POST', path: '/services/:id/update', handler: (request) => updateService(context, request) },
-    { method: 'DELETE', path: '/services/:id', handler: (request) => removeService(context, request) },
+    { method: 'DELETE', path: '/services/:id', handler: (request) => removeService(context, request, deploying) },
   ];
 }
 
@@ -279,12 +280,17 @@ function containerOf(spec: ServiceSpec | undefined): ContainerSpec {
   return spec.task.runtime.value;
 }
 
-async function removeService(context: RouteContext, request: HttpRequest): Promise<HttpResponse> {
+async function removeService(
+  context: RouteContext,
+  request: HttpRequest,
+  deploying: DeployingClients,
+): Promise<HttpResponse> {
   const { control, options } = managerCall(context, request);
   const given = request.params['id'] ?? '';
   const service = await resolveService(control, given, false, options);
   // `docker stack rm` removes a whole group one by one too. It sends full ids, where people type names or short ids.
-  if (given !== service.id || stackOf(service.spec) === undefined) {
+  const mayRemoveStack = given === service.id && stackOf(service.spec) !== undefined && !deploying.hasSent(request);
+  if (!mayRemoveStack) {
     const remove = commandLine(argv`swarmctl service rm ${nameOf(service)}`);
     const losses = await lossesOfRemoval({ control, call: options }, [service]);
     checkLossesNamed(

@@ -11,6 +11,7 @@ import {
   type Route,
 } from '../http/index.js';
 import { managerCall, type RouteContext } from './context.js';
+import type { DeployingClients } from './deploying-clients.js';
 import { ENGINE_TIMEOUT_MS } from './offered-version.js';
 import { findCluster } from './swarm.js';
 
@@ -27,12 +28,16 @@ const PING_HEADERS = {
 } as const;
 
 /** Routes about the engine itself that clients need for swarm mode. */
-export function systemRoutes(context: RouteContext): readonly Route[] {
+export function systemRoutes(context: RouteContext, deploying: DeployingClients): readonly Route[] {
+  const answerInfo = (request: HttpRequest): Promise<HttpResponse> => {
+    deploying.sawInfoRequest(request);
+    return info(context, request);
+  };
   return [
     { method: 'GET', path: '/_ping', handler: (request) => ping(context, request) },
     { method: 'HEAD', path: '/_ping', handler: (request) => ping(context, request) },
     { method: 'GET', path: '/version', handler: (request) => version(context, request) },
-    { method: 'GET', path: '/info', handler: (request) => info(context, request) },
+    { method: 'GET', path: '/info', handler: answerInfo },
   ];
 }
 

@@ -1,3 +1,4 @@
+import type { HttpPeer } from '../../../src/engine-api/index.js';
 import { NAMESPACE_LABEL } from '../../../src/api/index.js';
 import { Code, SwarmError } from '../../../src/base/index.js';
 import { parseMilliseconds } from '../../../src/cli/swarmctl/values/duration.js';
@@ -107,13 +108,23 @@ export async function runDocker(api: Api, args: readonly string[], input = ''): 
   return { code: 0, out: '', err: '' };
 }
 
-export async function request(api: Api, method: string, target: string, body?: object): Promise<Answer> {
+export async function request(
+  api: Api,
+  method: string,
+  target: string,
+  body?: object,
+  peer?: HttpPeer,
+): Promise<Answer> {
   const [path = '', query] = target.split('?');
   const answer = await api.handle({
     method,
     path,
     query: new URLSearchParams(query),
-    headers: new Map(body === undefined ? [] : [['content-type', 'application/json']]),
+    headers: new Map([
+      ['user-agent', 'Docker-Client/29.0.0 (linux)'],
+      ...(body === undefined ? [] : [['content-type', 'application/json'] as const]),
+    ]),
+    ...(peer && { peer }),
     body: async () => new TextEncoder().encode(JSON.stringify(body)),
     chunks: () => ReadableStream.from([]),
     signal: new AbortController().signal,

@@ -118,6 +118,17 @@ describe('a group of three', () => {
       expect((await remove(id)).status).toBe(200);
   });
 
+  it('keeps its majority through docker stack deploy --prune', async () => {
+    const swarm = await deployed();
+    const connection = { address: '', closeWith: () => undefined };
+    const send = (method: string, path: string) =>
+      swarm.cluster.wait(request(swarm.shell.api, method, path, undefined, connection));
+    const [first, second] = swarm.cluster.view((tx) => tx.find('service', by.all()));
+    await send('GET', '/info');
+    expect((await send('DELETE', `/services/${first?.id}`)).status).toBe(200);
+    expect((await send('DELETE', `/services/${second?.id}`)).text).toContain('--lose db.majority@');
+  });
+
   it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);
