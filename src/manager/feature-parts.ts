@@ -34,7 +34,7 @@ import { PreviewExpiry } from '../features/previews/manager/expiry.js';
 import { isPreview } from '../features/previews/model/records.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
 import { DataServer } from '../features/data/manager/index.js';
-import { DeploymentServer, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { DeploymentServer, NodeLosses, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
@@ -133,6 +133,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       await data.externalVolumes.survey(servicesDeclaredIn(request.declared), signal);
       return takeovers.around(request, deploy, signal);
     },
+    lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
     checkUrls: (...wait) => proxy.sites.waits.check(...wait),
   });
   const inventory = new InventoryServer({ store, clock, agents });
@@ -149,6 +150,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     beforeMove: (signal) => restores.tester.giveWay('a move', signal),
   });
   const folders = { ...baseOf('folders'), tunnels: tunnels.opener };
+  const nodeLosses = new NodeLosses({ ...folders, inventory });
   const images = new ImageServer({ ...baseOf('images'), agents, tunnels: tunnels.opener, companionOf: scratchIn });
   const usage = new UsageServer({ ...baseOf('usage'), agents, leader: deps.leader });
   const logs = new LogServer({ ...baseOf('logs'), agents, isRestricted: usesSwarmKeys });
@@ -295,7 +297,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     automation,
     planning,
     existingVolumes: data.existingVolumes,
-    gate: createLossGate(store, planning.explain, data, inventory),
+    gate: createLossGate(planning.explain, data, nodeLosses),
     usage,
     paths,
     ports,

@@ -1,19 +1,16 @@
 import { containerOfSpec, nodeName, stackOf } from '../api/index.js';
 import { argv, commandLine } from '../base/index.js';
 import type { DataServer } from '../features/data/manager/index.js';
-import { checkServiceLosses, heldPortLosses, lossesOfSecret } from '../features/deployments/manager/index.js';
+import { checkServiceLosses, lossesOfSecret, type NodeLosses } from '../features/deployments/manager/index.js';
 import type { ExplainServer } from '../features/explain/manager/index.js';
-import type { InventoryServer } from '../features/inventory/manager/index.js';
 import { checkLossesNamed, LOSE_LABEL, lossIdsInLabel } from '../specs/losses.js';
-import type { Store } from '../store/index.js';
 import type { LossGate } from './control-api/index.js';
 
 /** Connects the Control service with the features that know what a request would lose. */
 export function createLossGate(
-  store: Pick<Store, 'view'>,
   explain: Pick<ExplainServer, 'forecast'>,
   data: Pick<DataServer, 'lossesWithNode'>,
-  inventory: Pick<InventoryServer, 'list'>,
+  nodes: Pick<NodeLosses, 'ofService'>,
 ): LossGate {
   return {
     ofService: async (change, named, signal) => {
@@ -21,9 +18,9 @@ export function createLossGate(
       const hasMounts = (containerOfSpec(spec?.task)?.mounts.length ?? 0) > 0;
       const placesMatter = serviceId !== '' && (stackOf(spec) !== undefined || hasMounts);
       const slots = placesMatter ? await explain.forecast(change, signal) : [];
-      const held = await heldPortLosses(store, change, (query) => inventory.list(query, signal));
+      const onNodes = await nodes.ofService(change, signal);
       return (tx, { before, after }) =>
-        checkServiceLosses(tx, { before, after, requested: spec, rollback: change.rollback, slots }, named, held);
+        checkServiceLosses(tx, { before, after, requested: spec, rollback: change.rollback, slots }, named, onNodes);
     },
     checkSecretData: (tx, old, data, named) =>
       checkLossesNamed(

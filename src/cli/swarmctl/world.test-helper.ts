@@ -32,6 +32,7 @@ import { FakeLog } from '../../store/log.test-helper.js';
 import { runSwarmctl } from './commands.js';
 import { acceptingLosses } from './losses.test-helper.js';
 import type { World } from './program.js';
+import type { DeploymentDeps } from '../../features/deployments/manager/index.js';
 import { FakeTerminal, UNWRAPPED } from './terminal.test-helper.js';
 
 /** The outcome of one command. */
@@ -79,6 +80,8 @@ export class TestWorld {
   readonly planning: Planning;
   /** Additional services of the manager. */
   extraServices: readonly BoundService[] = [];
+  /** What the nodes answer about a rollback. */
+  lossesOnNodes: NonNullable<DeploymentDeps['lossesOnNodes']> = async () => [];
   /** Whether the leader runs stock Docker, which knows no deployments. */
   isLeaderStock = false;
   readonly #random = new SeededRandom(4);
@@ -119,7 +122,12 @@ export class TestWorld {
       random: new SeededRandom(2),
       log: SILENT_LOGGER,
     });
-    this.#deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined }).service();
+    this.#deployments = createDeployments({
+      ...base,
+      automation,
+      readBarrier: async () => undefined,
+      lossesOnNodes: (...rollback) => this.lossesOnNodes(...rollback),
+    }).service();
     const health = new HealthServer();
     health.set('ControlAPI', 'serving');
     this.#services = [

@@ -32,6 +32,7 @@ import { conflictNotes } from '../../../src/client/text/conflicts.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { prepareFolders } from '../../../src/executors/docker/volumes/folder-volumes.js';
 import { DATA_MOVE_LABEL, dataRecords, localVolumesOf, putDataRecord } from '../../../src/features/data/model/index.js';
+import { NodeLosses } from '../../../src/features/deployments/manager/index.js';
 import { folderServices } from '../../../src/features/folders/manager/index.js';
 import { revisionsOf } from '../../../src/features/stacks/model/index.js';
 import { SystemClock } from '../../../src/platform/clock.js';
@@ -228,7 +229,10 @@ export class MemoryStage implements Stage, Disposable {
     });
     const tunnels = createClient(Tunnels, new LocalChannel([agent], () => undefined));
     const clock = new SystemClock();
-    this.#world.extraServices = folderServices({ store: this.#world.store, clock, random: this.#random, tunnels });
+    const deps = { store: this.#world.store, clock, random: this.#random, tunnels };
+    const nodes = new NodeLosses({ ...deps, inventory: { list: async () => [] } });
+    this.#world.extraServices = folderServices(deps);
+    this.#world.lossesOnNodes = (...rollback) => nodes.ofRollback(...rollback);
   }
 
   #useTools(disk: DockerCommand, tools: ReturnType<typeof simulatedTools>, directory: string, project: Project): void {

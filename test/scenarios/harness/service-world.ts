@@ -15,6 +15,7 @@ import {
 import { SILENT_LOGGER, type Component, type FeatureLog, type Random } from '../../../src/base/index.js';
 import { LONE_LEADER_STATUS } from '../../../src/consensus/group/index.js';
 import { lastBackups } from '../../../src/features/backups/model/index.js';
+import { NodeLosses } from '../../../src/features/deployments/manager/index.js';
 import { DataServer } from '../../../src/features/data/manager/index.js';
 import { firstNodeOf } from '../../../src/features/data/model/index.js';
 import { startGate } from '../../../src/features/start-order/manager/start-order.js';
@@ -139,10 +140,9 @@ export class ServiceWorld {
       automation,
       plan: (change, signal) => planning.explain.planText(change, signal),
       gate: createLossGate(
-        this.store,
         planning.explain,
         { lossesWithNode: (...asked) => data.lossesWithNode(...asked) },
-        { list: async () => [] },
+        { ofService: (...asked) => nodeLosses.ofService(...asked) },
       ),
       raft: { status: () => LONE_LEADER_STATUS, canRemoveMember: () => true },
     });
@@ -155,7 +155,13 @@ export class ServiceWorld {
       ...planning.placement,
       loginFor: async () => undefined,
     });
-    const deployments = createDeployments({ ...base, automation, readBarrier: async () => undefined });
+    const nodeLosses = new NodeLosses({ ...base, tunnels: tunnels.opener, inventory: { list: async () => [] } });
+    const deployments = createDeployments({
+      ...base,
+      automation,
+      readBarrier: async () => undefined,
+      lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
+    });
     const features = this.features({ base, agents, data, tunnels });
     this.#services = [
       control,

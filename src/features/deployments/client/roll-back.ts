@@ -1,5 +1,5 @@
 import type { Deployment, DeploymentOrder } from '../../../api/index.js';
-import { checkLossesNamed, withLossId } from '../../../specs/losses.js';
+import { checkLossesNamed } from '../../../specs/losses.js';
 import { longCall, withRetries, type Connection, type Report } from '../../connection.js';
 import { rollbackFiles } from '../../folders/client/sent-files.js';
 import type { FileChange } from '../../folders/model/changes.js';
@@ -19,20 +19,13 @@ export interface RollbackWithFiles extends PlannedRollback {
 
 /**
  * Calls `planRollback` with retries while there is no leader, and with a timeout that is long enough for a large stack.
- * It adds the losses for which nodes must be asked.
  */
 export async function awaitRollbackPlan(connection: Connection, request: RollbackRequest): Promise<RollbackWithFiles> {
   const { control, deployments } = connection;
   const access = { control, deployments };
   const planned = await withRetries(connection, () => planRollback({ ...access, call: longCall(connection) }, request));
   if (planned.obstacle !== '') return { ...planned, files: [] };
-  const { files, losses } = await rollbackFiles(connection, planned.stack, planned.target.number);
-  return {
-    ...planned,
-    files,
-    risks: [...planned.risks, ...losses.map(({ text }) => text)],
-    losses: [...planned.losses, ...losses.map((loss) => withLossId(loss, planned.basis))],
-  };
+  return { ...planned, files: await rollbackFiles(connection, planned.stack, planned.target.number) };
 }
 
 /**

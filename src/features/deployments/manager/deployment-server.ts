@@ -4,6 +4,7 @@ import {
   Deployments,
   encodedLength,
   StackServicesResponseSchema,
+  type DataLoss,
   type DeclaredStack,
   type DeploymentOrder,
   type DeployStackRequest,
@@ -51,6 +52,8 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pi
    * Resolves once this manager is confirmed as the leader, and its store has every write that was acknowledged so far.
    */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;
+  /** Asks the nodes what the rollback of a stack would lose there. */
+  readonly lossesOnNodes?: (stack: string, toRevision: string, signal: AbortSignal) => Promise<readonly DataLoss[]>;
   /**
    * A hook that is called instead of `deploy` for a deployment that has passed its checks. It calls `deploy` itself, or
    * refuses the request. The adoption feature uses it to stop Compose's containers first.
@@ -173,10 +176,13 @@ export class DeploymentServer implements Component {
   }
 
   async #planRollback(request: RollbackStackRequest, signal: AbortSignal): Promise<RollbackPlan> {
-    const { store, permitsOf, readBarrier } = this.#deps;
+    const { store, permitsOf, readBarrier, lossesOnNodes } = this.#deps;
     await readBarrier(signal);
     const rehearse: Rehearse = (swarm, successorOf) => this.#deps.rehearse(swarm, successorOf, signal);
-    return planRollback(store.save(), request, { rehearse, permitsOf }, signal);
+    const plan = await planRollback(store.save(), request, { rehearse, permitsOf }, signal);
+    if (plan.obstacle !== '' || lossesOnNodes === undefined) return plan;
+    const losses = await lossesOnNodes(request.stack, String(request.revision), signal);
+    return { ...plan, risks: [...plan.risks, ...losses.map(({ text }) => text)], losses: [...plan.losses, ...losses] };
   }
 }
 

@@ -1,7 +1,7 @@
 /** Deployments of whole stacks: the leader plans them, writes them, and follows them to their end. */
 export { basisOf } from './basis.js';
-export { heldPortLosses } from './checks/held-ports.js';
 export { lostMajorities } from './checks/member-changes.js';
+export { NodeLosses } from './node-losses.js';
 export { lossesOfSecret } from './checks/passwords.js';
 export { checkServiceLosses, checkServiceRequest } from './check-service.js';
 export { needsForecast } from './checks/stranded.js';

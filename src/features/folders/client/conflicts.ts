@@ -1,13 +1,7 @@
-import {
-  DataLoss_Kind,
-  FileConflict_Kept,
-  type DataLoss,
-  type FileConflict,
-  type FolderConflicts,
-} from '../../../api/index.js';
-import { lossOfKind } from '../../../specs/losses.js';
+import { FileConflict_Kept, type DataLoss, type FileConflict, type FolderConflicts } from '../../../api/index.js';
 import type { PlannedSettings } from '../model/changes.js';
 import { pathOfSent } from '../model/folder-names.js';
+import { replacedSettings } from '../model/replaced-settings.js';
 import { withRetries, type Connection } from '../../connection.js';
 
 /** A conflict with the folder that has it. Its path is relative to the project. */
@@ -42,24 +36,15 @@ export async function listConflicts(connection: Connection, stack: string): Prom
   };
 }
 
-/** Asks the nodes which of these settings a service has changed too. A node that does not answer may have changed any. */
-export async function replacedSettingLosses(
+/** Asks the nodes which of these settings a service has changed too. */
+export function replacedSettingLosses(
   connection: Connection,
   stack: string,
   all: readonly PlannedSettings[],
 ): Promise<readonly DataLoss[]> {
-  const planned = all.filter(({ settings }) => settings.length > 0);
-  if (planned.length === 0) return [];
-  const ask = () => connection.folders.listConflicts({ stack, planned }, connection.call);
-  return (await withRetries(connection, ask)).folders.flatMap(({ volume, hostname, conflicts, error }) => {
-    const unasked = error === '' ? [] : planned.flatMap((one) => (one.volume === volume ? one.settings : []));
-    return [...conflicts.filter(({ id }) => id === ''), ...unasked].map(({ path }) => {
-      const name = pathOfSent(stack, volume, path);
-      const change = error === '' ? `was changed by a service on ${hostname}` : `cannot be read (${error})`;
-      const text = `${name} ${change}, and the project's version would replace it`;
-      const remedy = "to keep the service's version, fetch it with swarmctl task cp, and put it into the project";
-      return { ...lossOfKind(DataLoss_Kind.SETTING, name, text, remedy), hostname, isUncertain: error !== '' };
-    });
+  return replacedSettings(stack, all, async (planned) => {
+    const ask = () => connection.folders.listConflicts({ stack, planned }, connection.call);
+    return (await withRetries(connection, ask)).folders;
   });
 }
 

@@ -4,8 +4,11 @@ import {
   FolderConflictsSchema,
   isJob,
   Mount_Type,
+  ListConflictsRequestSchema,
+  ListSentFilesRequestSchema,
   nameOf,
   NodeStatus_State,
+  type DataLoss,
   type FolderConflicts,
   type ListConflictsRequest,
   type ResolveConflictRequest,
@@ -18,7 +21,11 @@ import type { DataDeps } from '../../data/manager/deps.js';
 import { RemoteVolume } from '../../data/manager/remote-volume.js';
 import { COPY_LABEL, dataRecord, isMoving } from '../../data/model/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
+import { joinedListing } from '../model/changes.js';
 import { byFolder, folderRecord } from '../model/records.js';
+import { replacedSettings } from '../model/replaced-settings.js';
+import { settingsOfRollback } from '../model/rollbacks.js';
+import { SentListing } from './sent-listing.js';
 
 /** The timeout for a node's answer. Every deployment ends by listing conflicts, so it must be short. */
 const ANSWER_MS = 10_000;
@@ -45,6 +52,24 @@ export function listConflicts(
   };
   const folders = deps.store.view((tx) => foldersToAsk(tx, stack));
   return Promise.all(folders.filter(({ volume }) => planned.length === 0 || settings.has(volume)).map(ask));
+}
+
+/** The services' own versions of settings that the rollback of a stack to this revision would replace. */
+export async function settingsLostByRollback(
+  stack: string,
+  revision: number,
+  deps: Deps,
+  signal: AbortSignal,
+): Promise<readonly DataLoss[]> {
+  const listing = new SentListing(deps);
+  const list = async (at: number) =>
+    joinedListing(
+      await Array.fromAsync(listing.list(create(ListSentFilesRequestSchema, { stack, revision: at }), signal)),
+    );
+  const settings = settingsOfRollback({ current: await list(0), earlier: await list(revision) });
+  return replacedSettings(stack, settings, (planned) =>
+    listConflicts(create(ListConflictsRequestSchema, { stack, planned }), deps, signal),
+  );
 }
 
 /** The request names a service that may write to the volume, so that the user's right to that service is enough. */

@@ -1,2 +1,3 @@
+export { settingsLostByRollback } from './conflicts.js';
 export { FolderKeeper } from './keeper.js';
 export { folderServices } from './services.js';

@@ -22,6 +22,17 @@ const ACTIONS = [
   { action: 'remove', sign: '-', remark: '' },
 ] as const;
 
+/** A listing has several messages for each volume. This makes one of them. */
+export function joinedListing(messages: readonly SentFolder[]): readonly SentFolder[] {
+  return [...Map.groupBy(messages, ({ volume }) => volume).values()].map((parts) => ({
+    ...(parts[0] as SentFolder),
+    settings: parts.flatMap(({ settings }) => settings),
+    data: parts.flatMap(({ data }) => data),
+    spared: parts.flatMap(({ spared }) => spared),
+    removed: parts.flatMap(({ removed }) => removed),
+  }));
+}
+
 /** The lines with which a plan shows the changes. */
 export function fileChangeLines(changes: readonly FileChange[]): readonly string[] {
   const lines = ACTIONS.flatMap(({ action, sign, remark }) => {
