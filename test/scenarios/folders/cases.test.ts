@@ -80,6 +80,26 @@ describe('a deployment', NEEDS_OTHER_USERS, () => {
     expect(await stage.rollBack(1, ['--lose', 'PRINTED'])).toContain('./conf/a was replaced');
   });
 
+  it('that would not send an edit is refused, until the project says whether the file is data', async () => {
+    await stage.deploy(project('conf', {}, { 'conf/a': '1' }));
+    const edited = (settings?: object) =>
+      stage.deploy(project('conf', {}, { 'conf/a': '2' }, settings && { settings }));
+    await expect(edited()).rejects.toThrow(/\.\/conf\/a has changed, but[^]*--lose \.\/conf\/a@/);
+    await edited({ './conf/a': { send: 'once' } });
+    expect(await live()).toEqual({ 'conf/a': '1' });
+    await edited({ './conf/a': { send: 'always' } });
+    expect(await live()).toEqual({ 'conf/a': '2' });
+  });
+
+  it.each([{ 'data/new': '1' }, { 'data/app.log': '2' }, { 'data/a': '2', 'data/rows': '\0' }])(
+    'only notes what a run on this machine may have written: %o',
+    async (written) => {
+      const first = { 'data/a': '1', 'data/app.log': '1' };
+      await stage.deploy(project('data', {}, first));
+      expect(await stage.deploy(project('data', {}, { ...first, ...written }))).toContain('not sent, because');
+    },
+  );
+
   it.each(['certs:ro', 'app.ini'])('is refused if neither the checkout nor the stack has %s', async (mount) => {
     await expect(stage.deploy(project(mount, {}))).rejects.toThrow('would get an empty folder');
     await stage.deploy(project('uploads conf.d', {}));

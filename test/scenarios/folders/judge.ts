@@ -22,6 +22,8 @@ export class Judge {
   /** Read-only files that were sent both tracked and untracked. After a rollback, the later of these may still count. */
   readonly #undecided = new Set<string>();
   #committed: Files = new Map();
+  /** The files of the first deployment, which have filled the volumes. */
+  #first: Files | undefined;
 
   wrote(path: string, content: string): void {
     this.#written.set(path, content);
@@ -41,7 +43,15 @@ export class Judge {
   /** @param ids of the losses that the request has named. */
   deployed(project: Project, printed: string, live: Files, isRollback: boolean, ids: readonly string[]): void {
     const replaced = [...this.#written].flatMap(([path, content]) => (live.get(path) === content ? [] : `./${path}`));
-    const named = ids.map((id) => id.replace(/@.*/, ''));
+    const first = (this.#first ??= project.files);
+    const isUnsentEdit = (path: string): boolean =>
+      !project.tracked.has(path) &&
+      first.has(path) &&
+      project.files.get(path) !== first.get(path) &&
+      live.get(path) === this.live.get(path);
+    const named = ids
+      .map((id) => id.replace(/@.*/, ''))
+      .filter((name) => isRollback || !isUnsentEdit(name.slice('./'.length)));
     assert.deepEqual(named.sort(), replaced.sort(), 'the request has not named exactly the files that it has replaced');
     const committed = new Map([...project.files].filter(([path]) => project.tracked.has(path)));
     const warningOf = (path: string, words: string): string | undefined =>

@@ -1,15 +1,16 @@
 // Volumes of two stacks may be bound to the same directory. Neither stack changes the other's files unnoticed.
 import { describe, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { ComposeFile } from '../takeovers/project.js';
 import { Repository } from '../takeovers/repository.js';
 import { ComposeSwarm } from '../takeovers/swarm.js';
 
 const DATA = '/srv/blog/data';
 
-function fileOf({ service = 'app', source = './data', mount = {}, labels = {} } = {}): ComposeFile {
+function fileOf({ service = 'app', image = 'app:1', source = './data', mount = {}, labels = {} } = {}): ComposeFile {
   const volumes = [{ type: 'bind', source, target: '/data', ...mount } as const];
-  return { services: { [service]: { image: 'app:1', volumes, deploy: { labels } } }, volumes: {} };
+  return { services: { [service]: { image, volumes, deploy: { labels } } }, volumes: {} };
 }
 
 const SHARING = fileOf({ labels: { 'com.swarmkit.data.shared': 'true' } });
@@ -47,16 +48,26 @@ describe('a deployment into the folder of another stack', () => {
     ['another service', fileOf({ service: 'worker' }), '/srv/blog'],
     ['a folder inside it', fileOf({ source: './data/img' }), '/srv/blog'],
     ['its absolute path', fileOf({ source: DATA }), '/srv/other'],
-  ])('gets a warning for %s', async (_, file, directory) => {
+    ['a database server', fileOf({ service: 'db', image: 'postgres:17' }), '/srv/blog'],
+  ])('is a loss for %s', async (_, file, directory) => {
     const { run, line } = await start();
-    expect(await run(line('other', file, directory))).toMatch(/warning: other_\w+ will write to .* of stack blog/);
+    const refused = await run(line('other', file, directory), 1);
+    expect(refused).toMatch(/other_\w+ would write to .* of stack blog/);
+    await run(`${line('other', file, directory)} --lose ${printedIds(refused)}`);
+    expect(await run(line('other', file, directory))).not.toContain('blog_app');
   });
 
-  it('gets a warning if the volume is left from an earlier deployment', async () => {
+  it('is a loss if the volume is left from an earlier deployment', async () => {
     const { run, line } = await start();
     await run('stack rm blog');
     await run(line('news'));
-    expect(await run(line('blog'))).toMatch(/warning: blog_app will write to .* of stack news/);
+    expect(await run(line('blog'), 1)).toMatch(/blog_app would write to .* of stack news/);
+  });
+
+  it('is accepted for another program, such as a file manager', async () => {
+    const { run, line } = await start();
+    const manager = fileOf({ service: 'files', image: 'files:1', source: DATA });
+    expect(await run(line('files', manager, '/srv/files'))).not.toContain('blog_app');
   });
 
   it("says nothing of a reader, or of the engine's socket", async () => {
@@ -94,7 +105,9 @@ describe('a directory that another stack has taken after a move', () => {
     const started = await start();
     const { swarm, run, line } = started;
     await run('data move blog_folder.data --to w2');
-    expect(await run(line('staging'))).toContain(`warning: ${DATA} on m1 is outdated`);
+    const refused = await run(line('staging'), 1);
+    expect(refused).toContain(`${DATA} on m1 is outdated`);
+    await run(`${line('staging')} --lose ${printedIds(refused)}`);
     swarm.files('m1', DATA)?.push('row of staging');
     return started;
   }

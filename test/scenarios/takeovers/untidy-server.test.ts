@@ -99,14 +99,14 @@ it('stops nothing if a disk is mounted inside a folder, but takes over a folder 
 });
 
 it.each([
-  ['refuses a directory', true, 1],
-  ['warns of a file', false, 0],
-])('%s that was replaced while the container ran', async (_, isDirectory, expected) => {
+  ['a directory', true],
+  ['a file, unless its loss is named,', false],
+])('refuses %s that was replaced while the container ran', async (_, isDirectory) => {
   const { swarm, stopped, deploy } = await begin('well');
   const replaced = [{ source: '/srv/app0/conf', target: '/conf', isDirectory }];
   Object.assign(swarm.container(NODE, 'web') ?? {}, { replaced });
   const { code, prose } = await deploy('--adopt');
-  expect([code, stopped.length === 0]).toEqual([expected, isDirectory]);
+  expect([code, stopped, prose.includes('--lose /srv/app0/conf@')]).toEqual([1, [], !isDirectory]);
   expect(prose).toMatch(/app0\/conf on w2 is no longer what app0-web-1 has at \/conf.*\/proc\/7\/root\/conf/);
 });
 

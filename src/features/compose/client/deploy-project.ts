@@ -2,7 +2,6 @@ import {
   isSwarmImage,
   nameOf,
   nodeName,
-  noteNotice,
   PlannedStep_Action,
   PlannedStep_Kind,
   stackOf,
@@ -16,9 +15,9 @@ import {
   type StackPlan,
   type StackVariable,
 } from '../../../api/index.js';
-import { isWithin, listOf, refusal } from '../../../base/index.js';
+import { isWithin, refusal } from '../../../base/index.js';
 import { lossIds, withLossId } from '../../../specs/losses.js';
-import { directoryMounts } from '../../data/model/index.js';
+import { directoryMounts, overlap } from '../../data/model/index.js';
 import {
   emptyStack,
   planDeployment,
@@ -38,6 +37,7 @@ import type { BuiltImages } from '../model/builds.js';
 import { dataOrigins } from '../model/data-origins.js';
 import { declare, printNotes, sparedServices } from '../model/declare.js';
 import { lossesOfEmptyMembers } from '../model/empty-members.js';
+import { missingPasswords } from '../model/missing-passwords.js';
 import { containersOfStack } from '../model/folder-roots.js';
 import { sendingOf } from '../model/folder-settings.js';
 import { describeProject } from '../model/found-projects.js';
@@ -73,7 +73,7 @@ import { projectItems } from './project-items.js';
 import { projectSteps } from './project-plan.js';
 import { compareWithCompose, fetchImages, takeoverObstacles, takeoverRequest, takeoverTimeMs } from './takeover.js';
 import { withInputLabels } from './unchanged-image.js';
-import { unsetVariableLosses } from './unset-variables.js';
+import { unsetVariableLosses, whichAreUnset } from './unset-variables.js';
 import { variableUses } from './variable-uses.js';
 
 /** The flags of `swarmctl stack deploy` for a Compose project. */
@@ -333,6 +333,9 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const unset = await unsetVariableLosses(deps, variables.uses, deployTarget);
   const edited = await editedVariableLosses(deps, translated.opened.overridden, variables.uses);
   const replaced = await replacedSettingLosses(connection, stack, editedSettings(translated));
+  const { leftOut } = translated.opened;
+  // The services that a command does not name keep what they have from a file.
+  const leftOutFiles = deps.services === undefined ? leftOut?.paths : (await deps.compose.known()).leftOutFiles;
   const wanted = {
     stack,
     declared: { ...declared, previewMs: flags.previewMs ?? 0 },
@@ -342,7 +345,12 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
       takeoverTimeMs(flags.timeoutMs, connection.timeLimit.leftMs),
       flags.largeFiles,
     ),
-    variableSources: { files: translated.opened.envFiles, uses: variables.uses, shellNames: unset.shellNames },
+    variableSources: {
+      files: translated.opened.envFiles,
+      uses: variables.uses,
+      shellNames: unset.shellNames,
+      leftOutFiles: [...(leftOutFiles ?? [])],
+    },
   };
   const planned = await planDeployment(connection, wanted, machine.files.random);
   const specs = items.flatMap(({ object }) => (object.case === 'service' ? object.value : []));
@@ -359,20 +367,23 @@ async function plan(deps: ProjectDeps, translated: TranslatedProject, { find }: 
   const left = [...translated.losses, ...lossesOfEmptyMembers(specs, deployTarget, translated.holders)];
   const identified = (loss: DataLoss): DataLoss => withLossId(loss, planned.plan.basis);
   // A preview is made to be thrown away.
-  steps = withLosses(steps, deps.isPreview ? left : [...left, ...replaced].map(identified));
-  steps = withLosses(steps, [...unset.losses, ...edited.losses].map(identified));
+  steps = withLosses(
+    steps,
+    deps.isPreview ? left : [...left, ...replaced, ...lossesOfNamed(translated)].map(identified),
+  );
+  const open = missingPasswords(specs, {
+    written: await deps.compose.written(),
+    deployed,
+    isUnset: await whichAreUnset(deps),
+  });
+  const dropped = steps.some(changesService) ? (leftOut?.losses ?? []) : [];
+  steps = withLosses(steps, [...unset.losses, ...edited.losses, ...open, ...dropped].map(identified));
   return {
     planned: { ...planned, plan: { ...planned.plan, steps, obstacles } },
     items,
     disproved,
     unseen: edited.unseen,
-    messages: [
-      ...messages,
-      ...variables.notes,
-      ...notes,
-      ...(steps.some((step) => step.losses.length > 0) ? absentFileNotes(translated) : []),
-      ...[...translated.warnings, ...unshared].map(warningNotice),
-    ],
+    messages: [...messages, ...variables.notes, ...notes, ...unshared.map(warningNotice)],
   };
 }
 
@@ -413,10 +424,17 @@ function withoutBoundDirectories(
   });
 }
 
-/** A file may have been deleted on purpose, so it is named only as a possible cause of a loss. */
-function absentFileNotes({ opened: { absentFiles = [] } }: TranslatedProject): readonly Notice[] {
-  if (absentFiles.length === 0) return [];
-  return [noteNotice(`this checkout lacks ${listOf(absentFiles)}, which the project had under Compose`)];
+function changesService({ kind, action }: PlannedStep): boolean {
+  return kind === PlannedStep_Kind.SERVICE && [PlannedStep_Action.UPDATE, PlannedStep_Action.REMOVE].includes(action);
+}
+
+/** The project's losses, without those of files that only the services mount which the command does not name. */
+function lossesOfNamed(translated: TranslatedProject): readonly DataLoss[] {
+  const roots = namedRoots(translated);
+  const isMounted = (source: string): boolean => roots?.some((root) => overlap(root, source)) ?? true;
+  return translated.projectLosses.flatMap(({ loss, source }) =>
+    source === undefined || isMounted(source) ? loss : [],
+  );
 }
 
 /** Adds the losses that only the client has found to the plan's last service, unless the leader has named them too. */

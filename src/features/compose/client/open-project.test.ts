@@ -15,6 +15,7 @@ import {
   type NodeInventorySchema,
 } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
+import { printedIds } from '../../../cli/swarmctl/losses.test-helper.js';
 import { TestWorld, workerNode } from '../../../cli/swarmctl/world.test-helper.js';
 import { bindService } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
@@ -338,7 +339,7 @@ describe('--adopt', () => {
     expect(err).not.toContain('the same images');
   });
 
-  it('asks for every file that Compose has used, and reminds later deployments of them', async () => {
+  it('asks for every file that Compose has used, and for a name if a later change leaves one out', async () => {
     runs({ composeFiles: [{ path: '/srv/app/compose.yaml' }, { path: '/srv/app/compose.prod.yaml' }] });
     const flags = '--file compose.yaml --file compose.prod.yaml';
     const refused = await deploy('--adopt=app --file compose.yaml');
@@ -347,7 +348,15 @@ describe('--adopt', () => {
     expect(await deploy(`--adopt=app ${flags}`)).toMatchObject({ code: 0 });
     await rememberAdopted({ composeFiles: ['/srv/app/compose.yaml', '/srv/app/compose.prod.yaml'] });
     expect((await deploy(`${flags} --plan`)).err).not.toContain('--file');
-    expect((await deploy('--file compose.yaml --plan')).err).toMatch(/leaves out .*compose.prod.yaml: to keep that/);
+    const release = (more: string) => deploy(`--replace-running ${more}`);
+    expect(await release(flags)).toMatchObject({ code: 0 });
+    expect((await deploy('--file compose.yaml --plan')).err).not.toContain('leaves out');
+    write({ ...DB, environment: { MODE: 'development' } });
+    const { code, err } = await release('--file compose.yaml');
+    expect([code, err]).toEqual([1, expect.stringMatching(/leaves out .*compose.prod.yaml[^]*to keep them/)]);
+    expect(await release(`--file compose.yaml --lose ${printedIds(err)}`)).toMatchObject({ code: 0 });
+    write(DB);
+    expect(await release('--file compose.yaml')).toMatchObject({ code: 0 });
   });
 
   it('keeps the names of the containers, also in later deployments', async () => {
@@ -490,7 +499,7 @@ describe("the server's files", () => {
     expect([spec()?.secrets, mounts()]).toEqual([[], expect.arrayContaining([`/srv/app/key:${target}`])]);
   });
 
-  it('get a note in later deployments only if the checkout has changed its own', async () => {
+  it('refuse later deployments only if the checkout has changed its own', async () => {
     const [nodeDigest = '', checkoutDigest = ''] = ['server', 'checkout'].map((text) => digestOf([fileOf('', text)]));
     await rememberAdopted({ binds: [{ written: './web', source: '/srv/app/web', nodeDigest, checkoutDigest }] });
     write(READING);
@@ -500,7 +509,7 @@ describe("the server's files", () => {
       expect(await told('--plan')).not.toContain('./web');
     }
     trees = { '/home/web': [fileOf('', 'edited')] };
-    expect(await told('--plan')).toContain('./web: changed since the adoption, but not sent');
+    expect(await told('--replace-running')).toMatch(/web has changed since the adoption.*nothing was changed.*--lose/);
     write(READING, from('/srv/app/web'));
     expect(await told('--plan')).not.toContain('./web');
   });

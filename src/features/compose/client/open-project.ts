@@ -31,7 +31,7 @@ import type { CheckoutPaths } from '../model/node-files.js';
 import type { DeployTarget } from '../model/placement.js';
 import type { Project } from '../model/project.js';
 import { Remarks } from '../model/remarks.js';
-import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from '../model/takeover-files.js';
+import { checkComposeFiles, leftOutFiles, type ComposeFiles, type LeftOutFiles } from '../model/takeover-files.js';
 import { noteVolumesOfRenamed } from '../model/unmatched-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { adoptVariables } from './import-variables.js';
@@ -52,8 +52,8 @@ export interface OpenedProject {
   readonly takeover?: { readonly found: FoundProject; readonly matches: readonly MatchedContainer[] };
   /** The running Compose projects that may be the project which is being deployed. Empty in a takeover. */
   readonly candidates: readonly FoundProject[];
-  /** The Compose files that the project had before its takeover, and that this checkout lacks. */
-  readonly absentFiles?: readonly string[];
+  /** Set if the stack was adopted, or is being adopted. */
+  readonly leftOut?: LeftOutFiles;
   /** The variables from the node's env files, which a takeover stores in the swarm. */
   readonly variables: StackVariable[];
   /** The variables of this machine's env files that give way to stored ones. */
@@ -189,7 +189,8 @@ async function openForTakeover(
   const matches = await Promise.all(
     matchContainers(project, containers, remarks).map((matched) => withRegistrysImage(deps, matched)),
   );
-  checkComposeFiles(composeFilesOf(matches), await checkoutOf(deps), found.node.hostname, remarks);
+  const checkout = await checkoutOf(deps);
+  checkComposeFiles(composeFilesOf(matches), checkout, found.node.hostname, remarks);
   checkOutsideContainers(project, found, remarks);
   const projectNode = projectNodeAt(deployTarget, { ...request, directory: found.directory });
   const targetFacts = { ...projectNode, takeoverContainers: matches.map(({ container }) => container) };
@@ -202,6 +203,8 @@ async function openForTakeover(
     project: withKeptData,
     targetFacts: { ...targetFacts, adopted },
     takeover: { found, matches },
+    // `checkComposeFiles` has judged them.
+    leftOut: { ...leftOutFiles(adopted.composeFiles, [], checkout), losses: [] },
     candidates: [],
   };
 }
@@ -248,15 +251,14 @@ async function openWithoutTakeover(
   project: Project,
   deployTarget: DeployTarget,
   remarks: Remarks,
-): Promise<Pick<OpenedProject, 'project' | 'targetFacts' | 'absentFiles'>> {
+): Promise<Pick<OpenedProject, 'project' | 'targetFacts' | 'leftOut'>> {
   const { adopted, inventory = [] } = deployTarget;
   if (adopted !== undefined) {
-    const checkout = adopted.composeFiles.length > 0 ? await checkoutOf(deps) : undefined;
-    if (checkout !== undefined) noteUnreadFiles(adopted.composeFiles, checkout, remarks);
-    const absentFiles = checkout === undefined ? [] : absentComposeFiles(adopted.composeFiles, checkout);
+    const { leftOutFiles: earlier } = await deps.compose.known();
+    const leftOut = leftOutFiles(adopted.composeFiles, earlier, await checkoutOf(deps));
     const targetFacts = projectNodeAt(deployTarget, adopted);
     const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, adopted.binds.length > 0);
-    return { project: withAdopted(project, adopted, paths, remarks), targetFacts, absentFiles };
+    return { project: withAdopted(project, adopted, paths, remarks), targetFacts, leftOut };
   }
   const names = [project.name, posix.basename(deployTarget.directory).toLowerCase()];
   const nodesWithProject = inventory.filter((node) =>

@@ -13,7 +13,7 @@ import { withNamedServices } from '../model/named-services.js';
 import { deployedImage, pinnedNodeOf, type DeployTarget } from '../model/placement.js';
 import { withProjectFiles } from '../model/project-files.js';
 import { namedServicesOf, type Project } from '../model/project.js';
-import { Remarks, type LeftVolume, type Note } from '../model/remarks.js';
+import { Remarks, type LeftVolume, type Note, type ProjectLoss } from '../model/remarks.js';
 import { checkSharedDirectories } from '../model/shared-directories.js';
 import type { StackFile } from '../model/stack-file.js';
 import { stackItems } from '../model/stack-items.js';
@@ -56,7 +56,7 @@ export interface Prepared extends NodeData {
   /** The missing sources of bind mounts, which the deployment creates on this machine, as Compose would. */
   readonly directories: readonly string[];
   readonly notes: readonly Note[];
-  readonly warnings: readonly string[];
+  readonly projectLosses: readonly ProjectLoss[];
   /** The volumes that the deployment leaves behind, as far as the leader cannot know, and what is lost with them. */
   readonly left: readonly LeftVolume[];
   readonly losses: readonly DataLoss[];
@@ -78,6 +78,7 @@ export async function prepare(
   const [current] = await Promise.all([readDeployTarget(deps, compose.invocation), compose.known()]);
   const remarks = new Remarks();
   const reusable = earlier && hasSameFiles(earlier.project.name, earlier.deployTarget, current) ? earlier : undefined;
+  remarks.losses.push(...(reusable?.projectLosses ?? []));
   const opened = reusable?.opened ?? (await openProject(deps, current, remarks));
   const slotTasksOf = await readSlotTasks(connection, opened.project, current);
   const swarm = { ...current, ...opened.targetFacts, slotTasksOf, wantsNewDefaults: deps.wantsNewDefaults === true };
@@ -130,7 +131,7 @@ export async function prepare(
   const left = [...(reusable?.left ?? []), ...remarks.left];
   const losses = await lossesOf(deps, left, deployTarget);
   const translated = { opened, folders, intermediate, project, deployTarget, file, whole };
-  return { ...data, ...translated, directories, notes, warnings: remarks.warnings, left, losses };
+  return { ...data, ...translated, directories, notes, projectLosses: remarks.losses, left, losses };
 }
 
 /** Reports and throws {@link ProjectRefused} if the remarks have obstacles. */

@@ -46,8 +46,10 @@ export async function knownVariables(
   // stored variables.
   const deployments = isAdmin ? [] : await readDeployments(connection, stack);
   const last = deployments.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
-  if (!(sources?.hasStored ?? last?.order?.hasStoredVariables))
-    return { variables: [], files: sources?.files ?? [], shellNames: sources?.shellNames ?? [] };
+  if (!(sources?.hasStored ?? last?.order?.hasStoredVariables)) {
+    const { files = [], shellNames = [], leftOutFiles = [] } = sources ?? {};
+    return { variables: [], files, shellNames, leftOutFiles };
+  }
   // The real cause may be that the user has no right to this stack. Planning an empty stack then throws that error.
   if (!isAdmin) await planDeployment(connection, emptyStack(stack), machine.files.random);
   throw stockLeaderRefusal(`read the stored variables of ${stack}`);

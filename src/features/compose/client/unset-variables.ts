@@ -9,8 +9,8 @@ import { namesOfFile } from './project-variables.js';
 import { isReadByDeployment } from './variable-uses.js';
 
 /**
- * Finds the variables that had a value from the shell in the last deployment, and have none now. An empty value counts as
- * none, because that is what a pipeline makes of a missing secret. `shellNames` is the list for the next deployment.
+ * Finds the variables that had a value from the shell in the last deployment, and have none now. `shellNames`
+ * is the list for the next deployment.
  */
 export async function unsetVariableLosses(
   deps: Pick<ProjectDeps, 'compose' | 'machine' | 'manager' | 'services'>,
@@ -18,16 +18,12 @@ export async function unsetVariableLosses(
   { services }: Pick<DeployTarget, 'services'>,
 ): Promise<{ readonly losses: readonly DataLoss[]; readonly shellNames: string[] }> {
   const { compose, machine, manager } = deps;
-  const { stack, envFiles } = compose.invocation;
+  const { stack } = compose.invocation;
   const known = await compose.known();
   const earlier = services.some(({ spec }) => stackOf(spec) === stack) ? known.shellNames : [];
   if (uses === undefined) return { losses: [], shellNames: [...earlier] };
-  const stored = known.variables.filter(({ file }) => file === DOT_ENV).map(({ name }) => name);
-  const elsewhere = new Set([...stored, ...envFiles.flatMap(namesOfFile)]);
   const read = uses.uses.filter((use) => use.file === DOT_ENV && use.services.length > 0);
-  // An empty value in the shell overrides the others.
-  const isUnset = (name: string): boolean =>
-    name in machine.environment ? !machine.environment[name] : !elsewhere.has(name);
+  const isUnset = await whichAreUnset(deps);
   const unset = read.filter(({ name }) => earlier.includes(name) && isUnset(name));
   const losses = unset
     .filter((use) => isReadByDeployment(deps, use))
@@ -44,4 +40,17 @@ export async function unsetVariableLosses(
   const untouched = unset.filter((use) => !isReadByDeployment(deps, use));
   const inShell = read.filter(({ name }) => machine.environment[name]);
   return { losses, shellNames: [...inShell, ...untouched].map(({ name }) => name).sort() };
+}
+
+/**
+ * Returns a test for whether nothing sets a variable. An empty value in the shell counts as none, because that is what a
+ * pipeline makes of a missing secret, and it overrides the others.
+ */
+export async function whichAreUnset({
+  compose,
+  machine,
+}: Pick<ProjectDeps, 'compose' | 'machine'>): Promise<(name: string) => boolean> {
+  const stored = (await compose.known()).variables.filter(({ file }) => file === DOT_ENV).map(({ name }) => name);
+  const elsewhere = new Set([...stored, ...compose.invocation.envFiles.flatMap(namesOfFile)]);
+  return (name) => (name in machine.environment ? !machine.environment[name] : !elsewhere.has(name));
 }

@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import {
   AdoptedProjectSchema,
   create,
+  DataLoss_Kind,
   type AdoptedProject,
   type ComposeContainer,
   type ComposeContainer_Mount,
@@ -171,7 +172,7 @@ function checkMounts({ namedService, container }: MatchedContainer, remarks: Rem
 
 /**
  * Refuses the takeover if the container writes to a directory that is no longer at its path, because the stack can only
- * mount the path. A single file gets a warning: editors and git replace files, and the new one is usually meant.
+ * mount the path. For a single file the user may accept that: editors and git replace files, and the new one is often meant.
  */
 function checkReplacedPaths(
   { namedService, container, details }: MatchedContainer,
@@ -180,11 +181,15 @@ function checkReplacedPaths(
 ): void {
   for (const { source, target, openPath, isDirectory } of details.replacedPaths) {
     const cause = `${source} on ${hostname} is no longer what ${container.name} has at ${target}`;
+    const restart = commandLine(argv`docker restart ${container.name}`);
     if (!isDirectory) {
-      remarks.warn(`${cause}, and the stack gets the new file: if you need the old one, copy ${openPath} there first`);
+      remarks.lose(DataLoss_Kind.DATA, {
+        name: source,
+        text: `${cause}, and the old file would be gone with that container`,
+        remedy: `if you need it, copy ${openPath} there; then run ${restart}`,
+      });
       continue;
     }
-    const restart = commandLine(argv`docker restart ${container.name}`);
     const remedy = `put that directory back, or copy what you need from ${openPath} there and then run ${restart}`;
     remarks.refuse(
       `services.${namedService.name}.volumes`,

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { SentFolder } from '../../../api/index.js';
+import { DataLoss_Kind, type SentFolder } from '../../../api/index.js';
 import { listOf } from '../../../base/index.js';
 import { isText, SENT_BYTES_MAX, type UnreadFile } from '../../data/model/sent-files.js';
 import { PLACEHOLDER, projectPath } from '../../folders/model/folder-names.js';
@@ -22,6 +22,9 @@ const NEVER_SENT = /(^|\/)\.(git|swarmkit-(sent|partial|kept-\w+))$/;
  */
 const ADVISED_MAX = 3;
 
+/** Matches the text files that a program writes whenever the project runs on the user's machine. */
+const RUNTIME_FILE = /\.(log|pid|lock)$/;
+
 /** A {@link Root} with the name of its volume. */
 export interface SentRoot extends Root {
   readonly volume: string;
@@ -36,6 +39,10 @@ export interface Unsent {
   readonly covering: readonly string[];
   /** The unsent files that may really be settings, because they are few and hold text. */
   readonly texts: readonly string[];
+  /** Those of `texts` that have filled the volume with another content, so that somebody has probably edited them. */
+  readonly edited: readonly string[];
+  /** The absolute path of the folder. */
+  readonly source: string;
 }
 
 /**
@@ -113,10 +120,14 @@ export class FolderContents {
     const written = (path: string): string => projectPath(this.#sourceOf(path), this.facts);
     const paths = unsent.map(({ path }) => path);
     const areFew = paths.length <= ADVISED_MAX;
+    const texts = areFew && unsent.every(isTextFile) ? unsent : [];
+    const edited = texts.filter((file) => this.#seeded.has(this.#pathInVolume(file)) && !RUNTIME_FILE.test(file.path));
     return {
       paths: paths.map(written),
       covering: (areFew ? paths : this.#outermost(paths).slice(0, ADVISED_MAX)).map(written),
-      texts: areFew && unsent.every(isTextFile) ? paths.map(written) : [],
+      texts: texts.map(({ path }) => written(path)),
+      edited: edited.map(({ path }) => written(path)),
+      source: this.root.source,
     };
   }
 
@@ -170,11 +181,22 @@ export class FolderContents {
 }
 
 /**
- * Notes the changed files that were not sent. The remedy says what to write under `x-swarmkit-folders` to send them, or
- * to silence the note.
+ * Reports the changed files that are not sent. An edit would be lost, and other files get a note. The remedy says what
+ * to write under `x-swarmkit-folders` to send them, or to say that they are data.
  */
-export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
-  const texts = all.flatMap((one) => one.texts);
+export function reportUnsent(all: readonly Unsent[], remarks: Remarks): void {
+  for (const { edited, source } of all) {
+    for (const name of edited) {
+      remarks.lose(DataLoss_Kind.SETTING, {
+        name,
+        text: `${name} has changed, but the services would keep the old version, because it counts as data`,
+        remedy: `to send it, write ${settingText(name, 'send', 'always')}; if it is data, write "send: once" instead`,
+        source,
+      });
+    }
+  }
+  const edited = all.flatMap((one) => one.edited);
+  const texts = all.flatMap((one) => one.texts).filter((path) => !edited.includes(path));
   const silencing = settingText(
     all.flatMap(({ covering }) => covering),
     'send',
@@ -182,7 +204,7 @@ export function noteUnsent(all: readonly Unsent[], remarks: Remarks): void {
   );
   const sending = `; if ${listOf(texts)} should be sent as settings, write "send: always" for them instead`;
   const remedy = `to silence this note, add ${silencing}${texts.length > 0 ? sending : ''}`;
-  for (const path of all.flatMap(({ paths }) => paths))
+  for (const path of all.flatMap(({ paths }) => paths).filter((one) => !edited.includes(one)))
     remarks.note('unsent-files', path, 'not sent, because they count as data, which only fill a new volume', {
       remedy,
     });

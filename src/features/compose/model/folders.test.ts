@@ -413,9 +413,9 @@ describe('a folder whose volume is bound to another directory of the manager', (
   const other = mkdtempSync(`${base}/`);
 
   function expectNote(trial: Partial<Trial>): void {
-    const { noted, warnings } = deployed(other, trial).remarks;
+    const { noted, losses } = deployed(other, trial).remarks;
     expect(noted.filter((note) => !isLasting(note)).map(({ about }) => about)).toContain(other);
-    expect(warnings).toEqual([]);
+    expect(losses).toEqual([]);
   }
 
   it.each<[string, Partial<Trial>]>([
@@ -427,16 +427,16 @@ describe('a folder whose volume is bound to another directory of the manager', (
     expectNote({ files: { 'data/app.ini': 'a=1' }, tracked: ['data'] }),
   );
 
-  it('gets a warning if it has files of its own', () => {
+  it('is a loss if it has files of its own', () => {
     const { remarks, directory } = deployed(other, { files: { 'data/db': 'rows' } });
-    expect(remarks.warnings).toEqual([
-      expect.stringContaining(`keep the files in ${other}, and not those in ${directory}/data`),
+    expect(remarks.losses.map(({ loss }) => loss.text)).toEqual([
+      expect.stringContaining(`keep the files in ${other}, and not get those in ${directory}/data`),
     ]);
   });
 
-  it('gets no warning if from names that directory', () => {
+  it('is no loss if from names that directory', () => {
     const { remarks } = deployed(other, { files: { 'data/db': 'rows' }, settings: { './data': { from: other } } });
-    expect([remarks.warnings, remarks.obstacles]).toEqual([[], []]);
+    expect([remarks.losses, remarks.obstacles]).toEqual([[], []]);
   });
 
   it('is refused if that directory is gone, with a remedy that needs no outage', () => {

@@ -1,11 +1,12 @@
 import { posix } from 'node:path';
+import { DataLoss_Kind } from '../../../api/index.js';
 import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { COPY_LABEL } from '../../data/model/index.js';
 import { keyOfFolder, PLACEHOLDER, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { managersRunSwarmd } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
-import { nameOf, noteUnsent, type SentRoot } from './folder-contents.js';
+import { nameOf, reportUnsent, type SentRoot } from './folder-contents.js';
 import { resolveNodeDirectory, canBecomeBoundVolume, type NodeDirectory } from './folder-places.js';
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
@@ -69,7 +70,7 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   };
   const roots = written.map(resolve);
   const all = [...roots, ...copiesOf(project, binds, roots, facts).map(resolve)];
-  noteUnsent(archives.unsent, remarks);
+  reportUnsent(archives.unsent, remarks);
   checkSettings(project, all, facts, remarks);
   const withVolume = all.filter(({ hasVolume }) => hasVolume);
   noteNewVolumes(project.name, withVolume, facts, remarks);
@@ -214,7 +215,8 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
 
 /**
  * Says that the services use another directory of this machine than the checkout's. If the checkout's has files of its
- * own, the project may have been moved or copied with its data, so it is a warning, unless `from` names the directory.
+ * own, the project may have been moved or copied with its data, and the user would take the wrong directory for the
+ * live one. That is refused, unless `from` names the directory.
  */
 function reportOtherDirectory(root: SentRoot, directory: string, facts: FolderFacts, remarks: Remarks): void {
   const { source, volume } = root;
@@ -222,11 +224,13 @@ function reportOtherDirectory(root: SentRoot, directory: string, facts: FolderFa
   if (facts.settings.get(source)?.from === directory || !hasOwnFiles(source, facts)) {
     return remarks.note('other-directory', path, 'the services keep the files in', { about: directory });
   }
-  const toSwitch = `to use these instead, ${rebindingSteps(volume)}`;
-  const toKeep = `to silence this warning, write ${settingText(path, 'from', directory)}`;
-  remarks.warn(
-    `${path}: the services keep the files in ${directory}, and not those in ${source}: ${toSwitch}; ${toKeep}`,
-  );
+  const toKeep = `to continue with those in use, write ${settingText(path, 'from', directory)}`;
+  remarks.lose(DataLoss_Kind.DATA, {
+    name: path,
+    text: `${path}: the services would keep the files in ${directory}, and not get those in ${source}`,
+    remedy: `${toKeep}; to use the others, ${rebindingSteps(volume)}`,
+    source,
+  });
 }
 
 /** Whether the path has content that neither git nor a deployment knows. What cannot be listed fully may have some. */

@@ -1,6 +1,6 @@
 // The files that a stack keeps using on the server after a takeover, in place of those of the checkout.
 import { posix } from 'node:path';
-import type { AdoptedProject_Bind } from '../../../api/index.js';
+import { DataLoss_Kind, type AdoptedProject_Bind } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import { digestOfFiles } from '../../adoption/model/digests.js';
 import { PLACEHOLDER } from '../../folders/model/folder-names.js';
@@ -44,7 +44,7 @@ export function hasFilesAt(source: string, { disk }: CheckoutPaths): boolean {
 
 /**
  * Notes the mounts that keep the server's files. The takeover names all of them. A later deployment names only those for
- * which the checkout has other files, and that is news only if these have changed since the takeover.
+ * which the checkout has other files. A setting that has changed since the takeover is an edit that would be lost.
  * @param hostname undefined if the server has left the swarm.
  */
 export function noteNodeFiles(
@@ -65,10 +65,13 @@ export function noteNodeFiles(
   const byState = Map.groupBy(kept, (mount) => stateInCheckout(mount, paths));
   const changed = byState.get('changed') ?? [];
   const onServer = settingsText('from', new Map(changed.map(({ bind }) => [bind.written, bind.source])));
-  for (const written of writtenOf(changed)) {
-    const text = `changed since the adoption, but not sent, because the services keep what ${hostname} has`;
-    const remedy = `${toUseCheckout(changed)}; to stay with the server's, write ${onServer}`;
-    remarks.note('unsent-change', written, text, { remedy });
+  for (const { bind, source } of changed) {
+    remarks.lose(DataLoss_Kind.SETTING, {
+      name: bind.written,
+      text: `${bind.written} has changed since the adoption, but the services would keep what ${hostname} has`,
+      remedy: `${toUseCheckout(changed)}; to stay with the server's, write ${onServer}`,
+      source,
+    });
   }
   const other = byState.get('other') ?? [];
   const named = paths.deployTarget.takeoverContainers === undefined ? other : kept;

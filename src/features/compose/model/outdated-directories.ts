@@ -1,6 +1,6 @@
 // When the volume of a folder moves to another node, the host's directory stays as it was. A stack that mounts that
 // directory later, as after it was renamed, would serve outdated files.
-import { Mount_Type, type DataCopy } from '../../../api/index.js';
+import { DataLoss_Kind, Mount_Type, type DataCopy } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import { holdsLatestFiles, VolumeUsers } from '../../data/model/index.js';
 import { containersOfStack } from './folder-roots.js';
@@ -73,7 +73,12 @@ export function checkDirectories(mounted: readonly MountedDirectory[], facts: Fa
           : `to continue with the current files, mount a volume with "name: ${volume}"`;
       const where = `${cause}, and its current files are in volume ${volume} on ${current.hostname}`;
       if (users.of(volume).length > 0) {
-        remarks.warn(`${where}: this stack gets the outdated ones for ${path ?? directory}`);
+        const name = path ?? directory;
+        remarks.lose(DataLoss_Kind.DATA, {
+          name,
+          text: `${where}, so this stack would get the outdated ones for ${name}`,
+          remedy: `to share the current ones, mount ${volume} as an external volume`,
+        });
       } else if (path !== undefined && own === old && !isChosen) {
         remarks.refuse(path, `${where}: ${remedy}; to use the outdated ones, write "from: ${directory}" instead`);
       } else {

@@ -1,4 +1,6 @@
+import type { DataLoss, DataLoss_Kind } from '../../../api/index.js';
 import { listOf, oneLine } from '../../../base/index.js';
+import { lossOfKind } from '../../../specs/losses.js';
 
 /** The subject of a note. Notes of one kind are printed in one line. The list is in alphabetical order. */
 export type NoteKind =
@@ -45,7 +47,6 @@ export type NoteKind =
   | 'stored-variable'
   | 'template'
   | 'unpushed-image'
-  | 'unsent-change'
   | 'unsent-files'
   | 'unset-variable'
   | 'unused-setting';
@@ -78,6 +79,17 @@ export interface LeftVolume {
   readonly isLeftEverywhere?: boolean;
   /** The directory that the services get instead. Nothing is left if the volume has its files there. */
   readonly successor?: NodePath | undefined;
+}
+
+/** A loss that only the client can see, because it needs the project's files. */
+export interface ProjectLoss {
+  readonly loss: DataLoss;
+  /** Set if only the services that mount this path of the checkout are affected. */
+  readonly source: string | undefined;
+}
+
+interface LossDescription extends Pick<DataLoss, 'name' | 'text' | 'remedy'> {
+  readonly source?: string;
 }
 
 /** The kinds of notes that only describe how the swarm runs the project, and so are the same in every deployment. */
@@ -115,8 +127,8 @@ export class Remarks {
   readonly obstacles: string[] = [];
   readonly noted: Note[] = [];
   readonly left: LeftVolume[] = [];
-  /** Risks to data, which the plan shows before the user agrees. */
-  readonly warnings: string[] = [];
+  /** They refuse the deployment until the user names them. */
+  readonly losses: ProjectLoss[] = [];
 
   /** @param commands are printed below the text, each in a line of its own. */
   refuse(key: string, text: string, commands: readonly string[] = []): void {
@@ -127,16 +139,17 @@ export class Remarks {
     this.noted.push({ kind, key, text, ...more });
   }
 
-  warn(text: string): void {
-    this.warnings.push(oneLine(text));
+  lose(kind: DataLoss_Kind, { name, text, remedy, source }: LossDescription): void {
+    if (this.losses.some(({ loss }) => loss.name === name)) return;
+    this.losses.push({ loss: lossOfKind(kind, name, oneLine(text), oneLine(remedy)), source });
   }
 
   leave(volume: LeftVolume): void {
     this.left.push(volume);
   }
 
-  add({ obstacles, noted, left, warnings }: Remarks): void {
-    this.warnings.push(...warnings);
+  add({ obstacles, noted, left, losses }: Remarks): void {
+    this.losses.push(...losses);
     this.left.push(...left);
     this.obstacles.push(...obstacles);
     this.noted.push(...noted);

@@ -1,12 +1,13 @@
 // On a manager, the folders of a project stay in place. So two stacks from one checkout would write to the same files,
 // although their volumes have different names.
-import { nameOf, type Node, type ServiceSpec } from '../../../api/index.js';
+import { DataLoss_Kind, nameOf, type Node, type ServiceSpec } from '../../../api/index.js';
 import { isWithin } from '../../../base/index.js';
 import {
   DATA_SHARED_LABEL,
   directoryMounts,
   homeCopy,
   overlap,
+  serviceAsWriter,
   sharesData,
   type DirectoryMount,
 } from '../../data/model/index.js';
@@ -28,14 +29,13 @@ interface Facts extends Pick<WithFolders, 'bound' | 'placed'> {
 }
 
 /**
- * Warns if a service is about to write to a directory to which another stack writes, unless its own stack does so
+ * Finds the services that are about to write to the files of another stack's service, unless their own stack does so
  * already. A second copy of a project is refused the project's folders, as it is a volume with `name:`.
  */
 export function checkSharedDirectories(specs: readonly ServiceSpec[], facts: Facts, remarks: Remarks): void {
   const { deployTarget } = facts;
   if (deployTarget.isPreview === true) return;
   const deployedSpecs = deployTarget.services.flatMap(({ spec }) => spec ?? []);
-  const warnings = new Set<string>();
   const obstacles = new Map<string, string>();
   for (const node of deployTarget.nodes) {
     const planned = writersOn(node, specs, facts);
@@ -45,13 +45,19 @@ export function checkSharedDirectories(specs: readonly ServiceSpec[], facts: Fac
       const others = deployed.filter((other) => isInConflict(own, other));
       const original = others.find((other) => isCopyOf(own, other));
       const folder = newFolderOf(own, facts);
-      if (original !== undefined && folder !== undefined)
+      const rival = original ?? others.find((other) => areRivals(own, other));
+      if (original !== undefined && folder !== undefined) {
         obstacles.set(folder, copyRefusal(own, original, deployTarget));
-      else if (others[0] !== undefined) warnings.add(sharingWarning(own, others[0]));
+      } else if (rival !== undefined) {
+        remarks.lose(DataLoss_Kind.DATA, {
+          name: own.directory,
+          text: `${nameOf(own)} would write to ${own.directory}, and so to the files of service ${nameOf(rival)} of stack ${rival.stack}`,
+          remedy: `mount another directory; or, ${SHARING_ADVICE}`,
+        });
+      }
     }
   }
   for (const [folder, text] of obstacles) remarks.refuse(folder, text);
-  for (const text of warnings) remarks.warn(text);
 }
 
 function writersOn(node: Node, specs: readonly ServiceSpec[], facts: Facts): readonly DirectoryMount[] {
@@ -82,6 +88,17 @@ function isCopyOf(own: DirectoryMount, other: DirectoryMount): boolean {
 }
 
 /**
+ * Whether both would take the same files for their own: they run the same image, or one is a database server. Different
+ * programs share a directory on purpose, as a downloader and a media server do, or a file manager with everything.
+ */
+function areRivals(own: DirectoryMount, other: DirectoryMount): boolean {
+  const programOf = ({ spec }: DirectoryMount) => serviceAsWriter({ id: '', spec }).program;
+  const [one, another] = [programOf(own), programOf(other)];
+  const hasServer = one.serves !== undefined || another.serves !== undefined;
+  return one.repository === another.repository || (hasServer && own.directory === other.directory);
+}
+
+/**
  * The project's folder that the mount is part of, as the Compose file writes it, unless it has a volume already. A
  * takeover has none, because Compose writes there already. Nor does a single file count, which mostly is a setting.
  */
@@ -96,13 +113,5 @@ function copyRefusal(own: DirectoryMount, original: DirectoryMount, deployTarget
     `service ${nameOf(original)} writes to ${own.directory}, and ${own.stack} is a second copy of that project: ` +
     `${checkout}mount another folder at ${own.target} in a Compose file that ${original.stack} does not use; ` +
     `${SHARING_ADVICE}; to rename ${original.stack}, remove it first`
-  );
-}
-
-function sharingWarning(own: DirectoryMount, other: DirectoryMount): string {
-  const where = own.directory === other.directory ? 'there too' : `to ${other.directory}`;
-  return (
-    `${nameOf(own)} will write to ${own.directory}, and service ${nameOf(other)} of stack ${other.stack} writes ` +
-    `${where}: mount another directory; or, ${SHARING_ADVICE}`
   );
 }

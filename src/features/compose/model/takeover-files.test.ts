@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Remarks } from './remarks.js';
-import { absentComposeFiles, checkComposeFiles, noteUnreadFiles, type ComposeFiles } from './takeover-files.js';
+import { checkComposeFiles, leftOutFiles, type ComposeFiles } from './takeover-files.js';
 
 /** A checkout in /home/app. `read` is undefined for standard input. */
 function checkout(read: readonly string[] | undefined, others: readonly string[] = []): ComposeFiles {
@@ -53,20 +53,28 @@ describe('a takeover', () => {
   });
 });
 
-it('reminds a later deployment of a file only while the checkout has it', () => {
-  const notesWith = (files: ComposeFiles): readonly string[] => {
-    const remarks = new Remarks();
-    noteUnreadFiles(['/srv/app/compose.yaml', '/srv/app/prod.yaml'], files, remarks);
-    return remarks.notes;
+describe('a later deployment', () => {
+  const PROD = '/srv/app/prod.yaml';
+  const leftOut = (files: ComposeFiles, earlier: readonly string[] = []) => {
+    const { paths, losses } = leftOutFiles(['/srv/app/compose.yaml', PROD], earlier, files);
+    return [paths, losses.map(({ remedy }) => remedy)];
   };
-  expect(notesWith(checkout(['compose.yaml'], ['prod.yaml']))).toEqual([
-    expect.stringContaining('from prod.yaml: to keep that, deploy with --file compose.yaml --file prod.yaml'),
-  ]);
-  expect(notesWith(checkout(['compose.yaml']))).toEqual([]);
-});
+  const FLAGS = 'deploy with --file compose.yaml --file prod.yaml';
 
-it('lists the files of the takeover that the checkout lacks', () => {
-  const paths = ['/srv/app/compose.yaml', '/srv/app/prod.yaml'];
-  expect(absentComposeFiles(paths, checkout(['compose.yaml']))).toEqual(['prod.yaml']);
-  expect(absentComposeFiles(paths, checkout(['compose.yaml'], ['prod.yaml']))).toEqual([]);
+  it('loses a file that it does not read, or that the checkout lacks', () => {
+    expect(leftOut(checkout(['compose.yaml'], ['prod.yaml']))).toEqual([[PROD], [`to keep them, ${FLAGS}`]]);
+    expect(leftOut(checkout(['compose.yaml']))).toEqual([
+      [PROD],
+      [`to keep them, copy it into this checkout, and ${FLAGS}`],
+    ]);
+  });
+
+  it('loses it only once, unless it was read again', () => {
+    expect(leftOut(checkout(['compose.yaml'], ['prod.yaml']), [PROD])).toEqual([[PROD], []]);
+    expect(leftOut(checkout(['compose.yaml', 'prod.yaml']), [PROD])).toEqual([[], []]);
+  });
+
+  it('does not lose a file that was renamed', () => {
+    expect(leftOut(checkout(['compose.yaml', 'production.yaml']))).toEqual([[], []]);
+  });
 });

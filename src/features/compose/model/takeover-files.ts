@@ -1,6 +1,7 @@
 import { posix } from 'node:path';
-import type { ContainerDetails_ComposeFile } from '../../../api/index.js';
+import { DataLoss_Kind, type ContainerDetails_ComposeFile, type DataLoss } from '../../../api/index.js';
 import { isWithin, listOf, shellWord } from '../../../base/index.js';
+import { lossOfKind } from '../../../specs/losses.js';
 import type { Remarks } from './remarks.js';
 
 /** The Compose files on the machine that deploys. */
@@ -53,27 +54,43 @@ export function checkComposeFiles(
   remarks.refuse('--file', `${cause}: ${copies.join('')}deploy with ${flagsFor(used.filter(isAvailable), checkout)}`);
 }
 
-/**
- * In a deployment after a takeover, notes the Compose files that the containers were created from, and that this
- * command does not read. The user may leave them out on purpose. The note stops once the file is deleted or renamed.
- */
-export function noteUnreadFiles(paths: readonly string[], checkout: ComposeFiles, remarks: Remarks): void {
-  if (checkout.read === undefined) return;
-  const existing = usedFiles(paths, checkout).filter(({ here, isRead }) => isRead || checkout.exists(here));
-  for (const { here } of existing.filter(({ isRead }) => !isRead)) {
-    remarks.note('compose-file', '--file', 'this deployment leaves out what the project had under Compose from', {
-      about: shownPath(here, checkout),
-      remedy: `to keep that, deploy with ${flagsFor(existing, checkout)}`,
-    });
-  }
+/** The Compose files of an adopted project that a deployment leaves out. */
+export interface LeftOutFiles {
+  /** All of them, by their paths on the project's node. The swarm stores this list for the next deployment. */
+  readonly paths: readonly string[];
+  /** For those that the last deployment has still read. */
+  readonly losses: readonly DataLoss[];
 }
 
-/** The Compose files that the containers were created from, and that this checkout does not have. */
-export function absentComposeFiles(paths: readonly string[], checkout: ComposeFiles): readonly string[] {
-  if (checkout.read === undefined) return [];
-  return usedFiles(paths, checkout).flatMap(({ here, isRead }) =>
-    isRead || checkout.exists(here) ? [] : shownPath(here, checkout),
-  );
+/**
+ * Finds the Compose files that the containers were created from, and that this command does not read: it lacks a flag,
+ * or this checkout lacks a file that is not in git.
+ * @param earlier the files that the last deployment has left out.
+ */
+export function leftOutFiles(
+  paths: readonly string[],
+  earlier: readonly string[],
+  checkout: ComposeFiles,
+): LeftOutFiles {
+  if (checkout.read === undefined) return { paths: earlier, losses: [] };
+  const used = usedFiles(paths, checkout);
+  const expected = used.filter(({ onServer, isRead }) => isRead || !earlier.includes(onServer));
+  const mayBeRenamed = checkout.read.length >= expected.length;
+  const dropped = expected.filter(({ here, isRead }) => !isRead && (checkout.exists(here) || !mayBeRenamed));
+  const losses = dropped.map(({ here }) => {
+    const name = shownPath(here, checkout);
+    const text = `this deployment leaves out ${name}, whose settings the services have had since their adoption`;
+    const copy = checkout.exists(here) ? '' : 'copy it into this checkout, and ';
+    return lossOfKind(
+      DataLoss_Kind.SETTING,
+      name,
+      text,
+      `to keep them, ${copy}deploy with ${flagsFor(expected, checkout)}`,
+    );
+  });
+  // A renamed file stays expected, so that a later command with fewer files is noticed.
+  const isLeftOut = (file: UsedFile): boolean => dropped.includes(file) || !expected.includes(file);
+  return { paths: used.filter(isLeftOut).map(({ onServer }) => onServer), losses };
 }
 
 /**

@@ -17,8 +17,14 @@ interface WrittenPayload {
   readonly environment?: string;
 }
 
-interface WrittenService {
-  readonly environment?: Named<unknown> | readonly string[];
+/** A section that a Compose file may write as a map, or as a list of `NAME=VALUE`. */
+export type WrittenEntries = Named<unknown> | readonly string[];
+
+export interface WrittenService {
+  readonly command?: unknown;
+  readonly entrypoint?: unknown;
+  readonly deploy?: { readonly labels?: WrittenEntries };
+  readonly environment?: WrittenEntries;
   readonly secrets?: readonly (string | { readonly source: string })[];
   readonly configs?: readonly (string | { readonly source: string })[];
 }
@@ -109,11 +115,14 @@ export function variableReaders(inputs: VariableInputs): readonly VariableReader
 }
 
 /** Maps each name in the service's `environment` to whether the Compose file gives it a value. */
-function environmentOf({ environment = [] }: WrittenService): ReadonlyMap<string, boolean> {
-  const entries = Array.isArray(environment)
-    ? environment.map((entry: string) => cutAt(entry, '='))
-    : Object.entries(environment ?? {});
-  return new Map(entries.map(([name, value]) => [name, value !== undefined && value !== null]));
+function environmentOf({ environment }: WrittenService): ReadonlyMap<string, boolean> {
+  return new Map([...valuesIn(environment)].map(([name, value]) => [name, value !== undefined && value !== null]));
+}
+
+export function valuesIn(entries: WrittenEntries | undefined): ReadonlyMap<string, unknown> {
+  return new Map(
+    Array.isArray(entries) ? entries.map((entry: string) => cutAt(entry, '=')) : Object.entries(entries ?? {}),
+  );
 }
 
 function payloadsOf(service: WrittenService, written: WrittenProject): readonly WrittenPayload[] {

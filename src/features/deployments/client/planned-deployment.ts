@@ -34,5 +34,5 @@ export interface StackToPlan {
   /** The running Compose project that the stack replaces. The leader stops its containers first. */
   readonly adoption?: TakeoverRequest | undefined;
   /** Where the Compose project's variables came from, and where it uses them. The leader stores this with the stack. */
-  readonly variableSources?: Pick<VariableSources, 'files' | 'uses' | 'shellNames'>;
+  readonly variableSources?: Pick<VariableSources, 'files' | 'uses' | 'shellNames' | 'leftOutFiles'>;
 }

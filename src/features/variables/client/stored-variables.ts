@@ -3,7 +3,7 @@ import { Code, isSwarmError } from '../../../base/index.js';
 import { withRetries, type Connection } from '../../connection.js';
 import { unlessUnknown } from '../../leader-abilities.js';
 
-export type KnownVariables = Pick<ReadVariablesResponse, 'variables' | 'files' | 'shellNames'>;
+export type KnownVariables = Pick<ReadVariablesResponse, 'variables' | 'files' | 'shellNames' | 'leftOutFiles'>;
 
 /**
  * The stored variables of a stack. Undefined if the manager does not support them; an older one answers users with a

@@ -28,12 +28,19 @@ export function variablesService({ store, random }: { readonly store: Store; rea
 
 function readVariables(tx: ReadTransaction, stack: string) {
   const variables = storedVariables(tx, stack);
-  const { files = [], shellNames = [], uses } = variableSources.get(tx, stack) ?? {};
+  const { files = [], shellNames = [], leftOutFiles = [], uses } = variableSources.get(tx, stack) ?? {};
   const origin = deploymentsOf(tx, stack).at(-1)?.origin;
   const deployed = {
     uses: uses?.uses,
     serviceOf: (name: string) => tx.find('service', by.name(name))[0],
     isChangedSince: origin !== Deployment_Origin.DEPLOY,
   };
-  return { variables, files, shellNames, uses, states: variables.map((variable) => stateOf(variable, deployed)) };
+  return {
+    variables,
+    files,
+    shellNames,
+    leftOutFiles,
+    uses,
+    states: variables.map((variable) => stateOf(variable, deployed)),
+  };
 }

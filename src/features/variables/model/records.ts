@@ -35,8 +35,13 @@ export function putVariables(tx: WriteTransaction, random: Random, stack: string
   const key = withCaseKept(stack);
   if (variables.length === 0) secrets.remove(tx, key);
   else secrets.put(tx, random, key, toBinary(StoredVariablesSchema, create(StoredVariablesSchema, { variables })));
-  const { files = [], shellNames = [], uses } = variableSources.get(tx, stack) ?? {};
-  putSources(tx, random, stack, { files, shellNames, uses: variables.length + files.length > 0 ? uses : undefined });
+  const { files = [], shellNames = [], leftOutFiles = [], uses } = variableSources.get(tx, stack) ?? {};
+  putSources(tx, random, stack, {
+    files,
+    shellNames,
+    leftOutFiles,
+    uses: variables.length + files.length > 0 ? uses : undefined,
+  });
 }
 
 /**
@@ -47,7 +52,12 @@ export function putSources(
   tx: WriteTransaction,
   random: Random,
   stack: string,
-  { files: used, uses, shellNames }: Pick<VariableSources, 'files' | 'uses' | 'shellNames'>,
+  {
+    files: used,
+    uses,
+    shellNames,
+    leftOutFiles,
+  }: Pick<VariableSources, 'files' | 'uses' | 'shellNames' | 'leftOutFiles'>,
 ): void {
   const stored = new Set(storedVariables(tx, stack).map(keyOf));
   const files = used.flatMap((one) => {
@@ -55,9 +65,17 @@ export function putSources(
     return names.length === 0 ? [] : { ...one, names };
   });
   const old = variableSources.get(tx, stack);
-  const next = create(VariableSourcesSchema, { stack, files, uses, shellNames, hasStored: stored.size > 0 });
+  const next = create(VariableSourcesSchema, {
+    stack,
+    files,
+    uses,
+    shellNames,
+    leftOutFiles,
+    hasStored: stored.size > 0,
+  });
   // A takeover stores its variables only when it has succeeded.
   const expectsStored = uses?.uses.some(({ digest }) => digest !== '') === true;
-  if (stored.size + files.length + shellNames.length === 0 && !expectsStored) variableSources.remove(tx, stack);
+  if (stored.size + files.length + shellNames.length + leftOutFiles.length === 0 && !expectsStored)
+    variableSources.remove(tx, stack);
   else if (old === undefined || !equals(VariableSourcesSchema, old, next)) variableSources.put(tx, random, next);
 }
