@@ -156,7 +156,7 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     expect(await run('swarmctl data prune --node m1 --yes')).toContain('keep shop_rows on m1: something outside');
     const said = await run('swarmctl stack rm shop --to-compose --yes');
     expect(said).toContain('shop_rows on m1 has what something outside the swarm has written after a move');
-    expect(said).toContain('.env on m1 lacks the stored value of PASSWORD:');
+    expect(said).toContain('.env on m1 lacks the stored value of PASSWORD,');
     const aside = /shop_rows\.swarmkit-old-[\d-]+/.exec(said)?.[0];
     expect(await run(`docker run --rm --volume ${aside}:/old busybox cat /old/log`)).toBe('compose\nnewer\n');
 

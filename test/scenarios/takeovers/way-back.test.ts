@@ -106,7 +106,9 @@ it("compares the server's .env with the stored variables before it asks", async 
     return (await swarm.run('stack rm shop --to-compose')).text;
   };
   const said = await plan('SAME=1\nPASSWORD=first\n');
-  expect(said).toMatch(/warning: .env on w2 lacks the stored value of PASSWORD: .*nothing was changed/s);
+  expect(said).toMatch(/warning: .env on w2 lacks the stored value of PASSWORD,.*nothing was changed/s);
+  const refused = await swarm.run('stack rm shop --to-compose --yes --lose other@000000');
+  expect([refused.code, refused.text]).toEqual([1, expect.stringContaining('--lose .env@')]);
   expect(said).not.toMatch(/first|second/);
   expect(await plan('SAME=1\nPASSWORD=second\n')).not.toContain('.env');
 });

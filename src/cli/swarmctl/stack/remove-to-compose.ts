@@ -28,7 +28,7 @@ export async function removeToCompose(session: Session, stack: string, flags: Co
       .join(report.isVerbose ? '\n' : '\n  '),
   );
   await report.warnOfLosses(plan.losses);
-  for (const warning of [...plan.unseen, ...plan.notes, ...plan.variableWarnings]) report.warn(warning);
+  for (const warning of [...plan.unseen, ...plan.notes]) report.warn(warning);
   await nameLosses(session, plan.losses, flags);
   if (flags.yes !== true) await confirm(session, `Remove stack ${stack}? It is down until you start Compose.`);
   const lines: string[] = [];

@@ -1,7 +1,8 @@
 import { posix } from 'node:path';
 
-import { CopyStanding, DataLoss_Fate, type DataLoss, type HandbackPlan } from '../../../api/index.js';
+import { CopyStanding, DataLoss_Fate, DataLoss_Kind, type DataLoss, type HandbackPlan } from '../../../api/index.js';
 import { argv, commandLine, errorText, isSwarmError } from '../../../base/index.js';
+import { lossOfKind, withLossId } from '../../../specs/losses.js';
 import { FULL_SEARCH } from '../../data/manager/copy-finder.js';
 import type { DataDeps } from '../../data/manager/deps.js';
 import type { DataServer } from '../../data/manager/index.js';
@@ -10,7 +11,7 @@ import { lossesOfCopies, type Consequence, type KnownCopy } from '../../data/mod
 import { storedVariables } from '../../variables/model/records.js';
 import { DOT_ENV } from '../../variables/model/variables.js';
 import { DEFAULT_FILES } from '../model/file-flags.js';
-import { variableWarnings } from '../model/handback-variables.js';
+import { variableLosses } from '../model/handback-variables.js';
 import { unrecordedUses } from './handback-plan.js';
 
 /**
@@ -96,21 +97,23 @@ export async function missingFileWarnings(
 }
 
 /**
- * Compares the variables that the swarm stores for the stack with the env files on the project's node, and returns
- * warnings about the differences. After the handback, Compose reads only those files.
+ * Compares the variables that the swarm stores for the stack with the env files on the project's node.
+ * After the handback, Compose reads only those files.
  */
 export async function compareVariables(
   stack: string,
   { nodeId, hostname, directory }: HandbackPlan,
   deps: DataDeps,
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<readonly DataLoss[]> {
   const stored = deps.store.view((tx) => storedVariables(tx, stack));
   if (stored.length === 0) return [];
   const list = commandLine(argv`swarmctl stack env ls ${stack} --print`);
-  const manualAdvice = (why: string) => [
-    `Compose reads no stored variables, and ${why}: compare its env files with ${list}`,
-  ];
+  const manualAdvice = (why: string): readonly DataLoss[] => {
+    const text = `Compose reads no stored variables, and ${why}`;
+    const loss = lossOfKind(DataLoss_Kind.SETTING, DOT_ENV, text, 'first compare its env files with the output of');
+    return [withLossId({ ...loss, remedyCommand: list, isUncertain: true }, stack)];
+  };
   if (directory === '') return manualAdvice("the project's folder is unknown");
   // Every request to the node names a volume. This one is about no volume, so `all` is only a placeholder.
   const node = new RemoteVolume('all', nodeId, deps, signal);
@@ -124,5 +127,5 @@ export async function compareVariables(
     if (!isSwarmError(error) || signal.aborted) throw error;
     return manualAdvice(`its files cannot be read (${errorText(error)})`);
   }
-  return variableWarnings(stored, { stack, hostname, texts });
+  return variableLosses(stored, { stack, hostname, texts });
 }

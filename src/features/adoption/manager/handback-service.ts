@@ -48,11 +48,11 @@ export function handbackService(data: SharedData): BoundService {
       if (!checksNode || refusals.length > 0) return plan;
       try {
         await requestHandback(plan, { deliveries, placeholders, dryRun: true }, data, signal);
-        const variableWarnings = await compareVariables(stack, plan, data.deps, signal);
+        const ofVariables = await compareVariables(stack, plan, data.deps, signal);
         const notes = [...plan.notes, ...(await missingFileWarnings(plan, data.deps, signal))];
         const checked = await withCopiesChecked(stack, plan, data, signal);
         const losses = data.deps.store.view((tx) => checked.losses.map((loss) => identified(tx, loss)));
-        return { ...checked, losses, variableWarnings, notes };
+        return { ...checked, losses: [...losses, ...ofVariables], notes };
       } catch (error) {
         if (!isSwarmError(error) || signal.aborted) throw error;
         return { ...plan, refusals: [error.message] };
