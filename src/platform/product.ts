@@ -1,13 +1,14 @@
-import { readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
 /** Set by `scripts/bundle.mjs`; undeclared if the modules run without bundling. */
 declare const SWARMKIT_BUILD: { readonly commit: string; readonly time: string };
 declare const SWARMKIT_VERSION: string;
 
+/** The package is found by its name, because the benchmarks compile this file into a deeper folder. */
 const VERSION =
   typeof SWARMKIT_VERSION === 'undefined'
-    ? (JSON.parse(readFileSync(pathOf('package.json'), 'utf8')) as { readonly version: string }).version
+    ? (createRequire(import.meta.url)('swarmkit-ts/package.json') as { readonly version: string }).version
     : SWARMKIT_VERSION;
 
 /** Commit of the build and its time (RFC 3339). Both are empty if the build had no repository. */
