@@ -35,7 +35,7 @@ it.each<[string, WrittenService, Filled]>([
   ['basic auth', { deploy: { labels: [`${AUTH}=\${P}`] } }, { labels: { [AUTH]: '' } }],
   ["an admin's login", { environment: { GF_ADMIN_PASSWORD: '${P}' } }, { env: ['GF_ADMIN_PASSWORD='] }],
   ['a server', { environment: ['REDIS_PASSWORD=${P}'] }, { image: 'redis:8', env: ['REDIS_PASSWORD='] }],
-])('finds the unset password of %s, unless the service runs so already or a file has it empty', (_, app, filled) => {
+])('finds the unset password of %s, unless the service runs so already', (_, app, filled) => {
   expect(missing(app, filled)).toEqual(['P']);
   expect(missing(app, filled, [{}])).toEqual(['P']);
   expect(missing(app, filled, [filled])).toEqual([]);

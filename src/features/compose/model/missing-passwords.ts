@@ -15,7 +15,7 @@ import { AUTH_LABEL } from '../../proxy/model/labels.js';
 import { swarmName } from './swarm-names.js';
 import { valuesIn, type WrittenProject, type WrittenService } from './variable-readers.js';
 
-/** A reference to a variable without a default. With `${NAME:-}`, the file says that it may be empty. */
+/** A reference to a variable without a default. With an empty default, the file says that it may be empty. */
 const REFERENCE = String.raw`\$(?:\{(\w+)\}|(\w+))`;
 const WHOLE_VALUE = new RegExp(`^${REFERENCE}$`);
 
@@ -56,7 +56,7 @@ export function missingPasswords(specs: readonly ServiceSpec[], facts: Facts): r
     return (service === undefined ? [] : placesIn(service, spec)).flatMap(({ key, variable, valueIn }) => {
       if (variable === undefined || !isUnset(variable)) return [];
       if (valueIn(spec) !== '' || valueIn(old?.spec) !== undefined) return [];
-      const text = `${variable} is not set, so ${name} would have no password in ${key}`;
+      const text = `${variable} has no value, so ${name} would have no password in ${key}`;
       const remedy = `set it; if it may be empty, write \${${variable}:-} in the Compose file`;
       return lossOfKind(DataLoss_Kind.SETTING, variable, text, remedy);
     });
