@@ -96,9 +96,7 @@ describe('a directory of the node', () => {
     await swarm.cluster.step(30_000);
     const said = await say('stack rollback shop --yes --lose PRINTED');
     expect(said).toContain('and shop_db changes to /mnt/pg of its node');
-    expect((await swarm.run('cluster doctor --json')).text).toContain(
-      'it is back on /mnt/pg, and what it wrote meanwhile is only in shop_pg',
-    );
+    expect((await swarm.run('cluster doctor --json')).text).toContain('it now uses /mnt/pg of its node');
   });
 });
 

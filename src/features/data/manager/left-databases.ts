@@ -1,9 +1,7 @@
 import {
   containerOfSpec,
   create,
-  createdMs,
   LeftDatabaseSchema,
-  nameOf,
   VolumeTrouble,
   type DataRecord,
   type Finding,
@@ -11,14 +9,12 @@ import {
   type Service,
   type VolumeUse,
 } from '../../../api/index.js';
-import { argv, remedy, type Argv, type Remedy } from '../../../base/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
-import { revisionsOf, servicesIn } from '../../stacks/model/index.js';
+import { argv, remedy, type Remedy } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
   cleanPath,
   dataRecord,
-  dataResourceName,
   homeName,
   lastServer,
   mountsOfVolume,
@@ -95,14 +91,11 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
   const { volume } = record;
   const place = `volume ${volume} on ${homeName(record, tx.get('node', record.nodeId))}`;
   const forget = argv`swarmctl data forget ${volume}`;
+  const waysOn = remedy(`to use the files again, mount it at ${server.target}`, 'if you do not need them:', forget);
   const kept = { what: `${place} keeps the database of ${server.service}` };
   if (service === undefined && (server.stack === '' || !users.hasStack(server.stack))) {
     const why = `${server.stack === '' ? 'that service' : `stack ${server.stack}`} was removed, and the files stay`;
-    return {
-      ...kept,
-      why,
-      ...remedy(`to use them again, mount it at ${server.target}`, 'if you do not need them:', forget),
-    };
+    return { ...kept, why, ...waysOn };
   }
   const restored = [successor ?? [], service === undefined ? [] : volumePatterns(service)]
     .flat()
@@ -111,31 +104,11 @@ function describe(tx: ReadTransaction, unused: UnusedDatabase): Description {
     const why = `the service now uses the restored ${restored}, which lacks what was written after the backup`;
     return { ...kept, why, ...remedy('when you have checked the restored data:', forget) };
   }
-  const drop = remedy('if you do not need those data:', forget);
-  const what = `${server.service} has left its database in ${place}`;
-  const earlierPlace = placeReturnedTo(tx, unused);
-  if (earlierPlace !== undefined) {
-    const why = `it is back on ${earlierPlace}, and what it wrote meanwhile is only in ${volume}`;
-    const copy = `to copy that out, mount ${volume} in a second database service`;
-    return { what, why, ...remedy(copy, goBackAdvice(tx, unused, 'to use it again'), drop) };
-  }
-  return { what, why: reasonOf(unused), ...remedy(goBackAdvice(tx, unused, 'to go back'), drop) };
-}
-
-/** The volume or directory that the service has now, if it has also had it before the volume that it has left. */
-function placeReturnedTo(
-  tx: ReadTransaction,
-  { record, server, service, successor }: UnusedDatabase,
-): string | undefined {
-  if (successor !== undefined) return isOlder(tx, successor, record.volume) ? successor : undefined;
-  const directory = service && directoryAt(service, server.target);
-  if (directory === undefined) return undefined;
-  const versions = revisionsOf(tx, server.stack)
-    .flatMap((revision) => servicesIn(revision))
-    .filter((version) => nameOf(version) === server.service);
-  const firstWithVolume = versions.findIndex((version) => mountsVolume(version, record.volume));
-  const earlier = versions.slice(0, Math.max(firstWithVolume, 0));
-  return earlier.some((version) => directoryAt(version, server.target) === directory) ? directory : undefined;
+  return {
+    what: `${server.service} has left its database in ${place}`,
+    why: reasonOf(unused),
+    ...waysOn,
+  };
 }
 
 /** The directory of its node that the service mounts for writing at a path. */
@@ -160,33 +133,6 @@ function reasonOf({ record, server, service, successor }: UnusedDatabase): strin
 }
 
 /**
- * The advice on how to use the database again. For a service of a stack, it first advises to correct the Compose file,
- * because a rollback alone would last only until the next deployment.
- */
-function goBackAdvice(tx: ReadTransaction, unused: UnusedDatabase, aim: string): Remedy {
-  const { record, server } = unused;
-  const mount = `${aim}, mount ${record.volume} at ${server.target} as before`;
-  const command = rollbackCommand(tx, unused);
-  if (server.stack === '') return command === undefined ? remedy(mount) : remedy(`${aim}, run`, command);
-  return remedy(`${mount} in the file and deploy`, command && remedy('or for now run', command));
-}
-
-function rollbackCommand(tx: ReadTransaction, { record, server, service }: UnusedDatabase): Argv | undefined {
-  const hadIt = (earlier: Pick<Service, 'id' | 'spec'>): boolean =>
-    nameOf(earlier) === server.service &&
-    mountsOfVolume(earlier, record.volume).some(
-      ({ target, directory }) => target === server.target && directory === server.serverDirectory,
-    );
-  const revision = revisionsOf(tx, server.stack).findLast((one) => one.hasRun && servicesIn(one).some(hadIt));
-  if (revision !== undefined) {
-    const prune = service === undefined ? ['--prune'] : [];
-    return argv`swarmctl stack rollback ${server.stack} --to ${revision.number} ${prune}`;
-  }
-  const isLastChange = service !== undefined && hadIt({ id: service.id, spec: service.previousSpec });
-  return isLastChange ? argv`swarmctl service rollback ${server.service}` : undefined;
-}
-
-/**
  * The volume that the service now mounts at a path.
  * @param sibling the volume that the replica had before. If each slot has its own volume, this name tells the slot.
  */
@@ -197,14 +143,6 @@ function volumeAt(service: Service, path: string, sibling: string): string | und
   const slots = volumePatterns({ id, spec: previousSpec }).map((earlier) => slotOfVolume(earlier, sibling));
   const slot = slots.find((one) => typeof one === 'bigint');
   return pattern && slot !== undefined ? volumeInSlot(pattern, slot) : pattern;
-}
-
-/** Whether `volume` has had a database server, and was recorded before `other`. */
-function isOlder(tx: ReadTransaction, volume: string, other: string): boolean {
-  const [one] = tx.find('resource', by.name(dataResourceName(volume)));
-  const [second] = tx.find('resource', by.name(dataResourceName(other)));
-  const hasServed = dataRecord(tx, volume)?.uses.some(({ serverDirectory }) => serverDirectory !== '') === true;
-  return hasServed && one !== undefined && second !== undefined && createdMs(one) < createdMs(second);
 }
 
 function capitalized(text: string): string {
