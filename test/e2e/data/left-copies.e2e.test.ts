@@ -170,7 +170,7 @@ requires(NEEDED)('tasks that could start on an empty or older copy', () => {
     await run(directory, 'swarmctl stack deploy mail --yes');
     await w2.swarmd.stop();
     await nodeIs(m1.docker, 'w2', 'Down');
-    await run(await checkout(file(2), directory), 'swarmctl stack deploy mail --yes --prune --detach --lose PRINTED');
+    await run(await checkout(file(2), directory), 'swarmctl stack deploy mail --yes --prune --detach');
     await w2.swarmd.start();
     await expect.poll(() => nodesOf('mail_app'), POLLING).toEqual(['w2', 'm1']);
     expect((await run(home, 'swarmctl data backup --stack mail')).match(/spool-\d is backed up/g)).toHaveLength(2);

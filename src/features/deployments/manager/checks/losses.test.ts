@@ -71,6 +71,13 @@ describe('a deployment must name', () => {
     expect(lost([db, job], [db])).toEqual(['shop_pg.backups']);
     expect(lost([db, job], [])).toEqual([]);
   });
+
+  it("the backup schedule of a replica's volume, unless scaling has removed that replica", () => {
+    const db = { volume: 'shop_pg{{.Task.Slot}}' };
+    const jobOf = (volume: string) => ({ name: 'job', labels: { ...BACKUP, 'com.swarmkit.backup.of': volume } });
+    expect(lost([db, jobOf('shop_pg1')], [db])).toEqual(['shop_pg1.backups']);
+    expect(lost([db, jobOf('shop_pg2')], [db])).toEqual([]);
+  });
 });
 
 describe('nothing is lost with', () => {

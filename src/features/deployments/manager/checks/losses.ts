@@ -2,7 +2,7 @@ import { DataLoss_Kind, nameOf, stackOf, type Service } from '../../../../api/in
 import { CRON_LABEL } from '../../../../specs/labels.js';
 import { lossOfKind } from '../../../../specs/losses.js';
 import { BACKUP_OF_LABEL } from '../../../backups/model/index.js';
-import { VolumeUsers } from '../../../data/model/index.js';
+import { isOfRemovedSlot, VolumeUsers } from '../../../data/model/index.js';
 import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
 import { isRollback, problemWith, writtenServices, type Change, type Problem } from './change.js';
 import { keepsRunning } from './left-volumes.js';
@@ -46,8 +46,12 @@ export function losses(change: Change): readonly Problem[] {
     return problemWith(service, lossOfKind(SETTING, domain, text, 'to keep it, leave it in com.swarmkit.host'));
   });
   // A volume that no service uses gets no writes that a later backup could save.
+  const isUsed = (volume: string): boolean =>
+    new VolumeUsers(change.after.filter(keepsRunning))
+      .of(volume)
+      .some((user) => !isOfRemovedSlot(change.tx, user, volume));
   const schedules = gone(scheduledVolumes)
-    .filter(([volume]) => new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0)
+    .filter(([volume]) => isUsed(volume))
     .map(([volume, service]) => {
       const text = `${removes} the backup schedule of the volume ${volume}`;
       return problemWith(service, lossOfKind(BACKUP, `${volume}.backups`, text, 'to keep it, declare it as before'));
