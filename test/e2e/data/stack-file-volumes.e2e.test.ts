@@ -7,7 +7,7 @@ import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from '
 import { useLab } from '../../support/lab/lab.js';
 import { converged, nodeIs, SHORT_HEARTBEAT, tasksOf } from '../../support/lab/swarm.js';
 import { waitFor } from '../../support/lab/wait.js';
-import { requires } from '../../support/runner/requirements.js';
+import { NEWEST_CLI, requires } from '../../support/runner/requirements.js';
 
 const LONG = { timeout: 420_000 };
 const WAIT_LIMIT = { timeoutMs: 120_000 };
@@ -29,7 +29,7 @@ function stackFile(version: number): string {
   });
 }
 
-requires(MACHINES)('the volumes of a stack file without labels', () => {
+requires({ ...MACHINES, newestClients: true })('the volumes of a stack file without labels', () => {
   const lab = useLab();
   let m1: OurMachine;
   let w1: OurMachine;
@@ -89,5 +89,29 @@ requires(MACHINES)('the volumes of a stack file without labels', () => {
     await m1.docker.ok(words(`service create --name web --network host ${flags} busybox sleep 9999`));
     await waitsFor('web', 'missing external volume media on 1 node');
     expect(await volumesOn(w1)).not.toContain('media');
+  });
+
+  it('stay served by a majority of their group after --prune, but not after stack rm', LONG, async () => {
+    const path = `${lab.makeDirectory()}/group.json`;
+    const labels = { 'com.swarmkit.member-of': 'kv' };
+    const member = {
+      image: 'busybox',
+      command: 'sleep 9999',
+      stop_signal: 'SIGKILL',
+      networks: ['host'],
+      deploy: { labels },
+    };
+    const write = (services: object) =>
+      writeFile(path, JSON.stringify({ version: '3.8', services, networks: { host: { external: true } } }));
+    const line = words(`stack deploy --prune --resolve-image never --compose-file ${path} group`);
+    for (const docker of [m1.docker, lab.cli(NEWEST_CLI, m1.swarmd)]) {
+      await write({ one: member, two: member });
+      await docker.ok(line);
+      for (const name of ['group_one', 'group_two']) await converged(m1.docker, name, 1, WAIT_LIMIT);
+      await write({ one: member });
+      expect((await docker.run(line)).stderr).toContain('swarmctl service rm group_two --lose kv.majority@');
+      expect(await docker.lines(words('stack services --quiet group'))).toHaveLength(2);
+      await docker.ok(words('stack rm group'));
+    }
   });
 });

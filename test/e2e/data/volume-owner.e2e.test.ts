@@ -1,4 +1,4 @@
-import { symlink, writeFile } from 'node:fs/promises';
+import { readFile, symlink, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
@@ -127,6 +127,11 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     const run = (program: string, line: string, variables = {}) =>
       runCommand(program, words(line), { env: { ...env, ...variables }, timeoutMs: HEAVY.timeoutMs });
     const line = `stack deploy site --yes --detach --file ${file}`;
+    const first = await run(SWARMCTL, line, { AUTH: '' });
+    expect([first.code, printedIds(first.stderr)?.replaceAll(/@\w+/g, '')], first.stderr).toEqual([
+      1,
+      'REDIS_PASSWORD,AUTH',
+    ]);
     expect(await run(SWARMCTL, line, { AUTH: 'users', REDIS_PASSWORD: 'sesame' })).toMatchObject({
       code: 0,
       stderr: expect.any(String),
@@ -143,5 +148,20 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     const withDocker = await run(NEWEST_CLI, `stack deploy --detach=true --resolve-image never -c ${file} site`);
     expect(withDocker).toMatchObject({ code: 1, stderr: expect.stringContaining('removes the password') });
     expect(await specs()).toBe(before);
+  });
+
+  it('takes no other password after its stack was removed', async () => {
+    await docker.ok(words('stack rm notes'));
+    await writeProject({ name: 'notes_pg2' });
+    const file = `${directory}/compose.yaml`;
+    const original = await readFile(file, 'utf8');
+    await writeFile(file, original.replace('"POSTGRES_PASSWORD":"p"', '"POSTGRES_PASSWORD":"q"'));
+    await waitFor('the network to go', async () => !(await docker.ok(words('network ls'))).includes('notes_default'));
+    const refused = { code: 1, stderr: expect.stringContaining('notes_pg2 has had another value') };
+    expect(await deploy('notes')).toMatchObject(refused);
+    expect(await deployWithDocker('notes')).toMatchObject(refused);
+    await writeFile(file, original);
+    expect(await deploy('notes')).toMatchObject({ code: 0 });
+    expect(await query('notes_db', 'TABLE t')).toBe('7');
   });
 });
