@@ -8,8 +8,9 @@ import { installEarlier } from '../support/traffic/builds.js';
 
 const UPGRADE = 'node upgrade root@node3 root@node2 root@node1';
 const RUNNING = 'readlink /proc/$(systemctl show --value --property MainPID swarmd)/exe';
-/** The servers see this machine's /opt, where a checkout may change during the test. */
-const PROGRAM_FILES = "ls /opt; find /usr/bin /usr/local /usr/share /etc/systemd -iname '*swarm[dck]*' | sort";
+/** The servers see this machine's /opt, where a checkout may change and a first engine adds a folder. */
+const PROGRAM_FILES =
+  "find /opt -maxdepth 1 -name 'swarm*'; find /usr/bin /usr/local /usr/share /etc/systemd -iname '*swarm[dck]*' | sort";
 
 onServers('swarmctl node upgrade, for a swarm that the previous release has set up from npm', () => {
   const servers = useServers(3);
