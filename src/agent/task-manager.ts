@@ -8,7 +8,7 @@ import {
   timestampFromMs,
 } from '../api/index.js';
 import type { PortStatus, Task, TaskStatus } from '../api/index.js';
-import { canceled, errorText, LinkedController } from '../base/index.js';
+import { canceled, Code, errorText, LinkedController, SwarmError } from '../base/index.js';
 import type { Clock, Logger } from '../base/index.js';
 import type { Controller, ReportHealthWait } from './exec/index.js';
 import type { RetryQueue, RunQueue } from './run-queue.js';
@@ -20,6 +20,7 @@ type ActiveStep = Exclude<Step, { kind: 'pause' }>;
 
 const DONE: StepResult = { kind: 'done' };
 const NO_RUNTIME_STATUS: RuntimeStatus = {};
+const INTERRUPTED = 'it was interrupted: its container or its engine was stopped while it ran';
 
 /** Shared by the task managers of one worker. */
 export interface TaskManagerDeps {
@@ -193,18 +194,14 @@ export class TaskManager {
     let endedByItself = false;
     if (step.kind === 'operate') {
       const { operation } = step;
-      const { beforePrepare, beforeStart, beforeCompletion } = this.#deps;
+      const { beforePrepare, beforeStart } = this.#deps;
       try {
         if (operation === 'prepare' && beforePrepare !== undefined) await beforePrepare(signal);
         if (operation === 'start' && beforeStart !== undefined) await beforeStart(signal);
         // A task that was never healthy must not count as running for a moment: an update would stop the old one.
         if ((await this.controller[operation](signal, this.#reportHealthWait)) === 'ended')
           return await this.#perform(WAIT, signal);
-        // A job is complete either way.
-        const asks = operation === 'wait' && this.#task.jobIteration === undefined;
-        endedByItself = asks && (await this.controller.hasEndedByItself?.(signal)) === true;
-        // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.
-        if (operation === 'wait') await beforeCompletion?.(signal);
+        if (operation === 'wait') endedByItself = await this.#checkCompletion(signal);
       } catch (error) {
         outcome = this.#outcomeOf(operation, error, signal);
       }
@@ -215,6 +212,19 @@ export class TaskManager {
       : NO_RUNTIME_STATUS;
     if (!this.#closed) this.#apply(settlement, runtime, endedByItself && outcome === DONE);
     return settlement.retry;
+  }
+
+  /**
+   * For a task that has exited with 0: returns whether its status should say that it has ended by itself.
+   * @throws for a job that was stopped from outside. It exits with 0 too, but has not done its work.
+   */
+  async #checkCompletion(signal: AbortSignal): Promise<boolean> {
+    const endedByItself = await this.controller.hasEndedByItself?.(signal);
+    // If it was told to stop meanwhile, it has not completed. Managers do not restart all tasks that have.
+    await this.#deps.beforeCompletion?.(signal);
+    if (this.#task.jobIteration === undefined) return endedByItself === true;
+    if (endedByItself === false) throw new SwarmError(Code.ABORTED, INTERRUPTED);
+    return false;
   }
 
   readonly #reportHealthWait: ReportHealthWait = (healthWait, err) => {

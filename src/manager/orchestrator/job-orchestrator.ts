@@ -18,7 +18,7 @@ import { type Batch, by, type ObjectEvent, type ReadTransaction, type WriteTrans
 import { reconciling, type OrchestratorDeps } from './deps.js';
 import { jobSlotState, JobProgress, needsRestart, newTasks } from './job-progress.js';
 import { isPerNode, jobIteration, serviceMode } from './mode.js';
-import { isLost, type RestartContext } from './restart-supervisor.js';
+import { isLost, stoppingOf, type RestartContext } from './restart-supervisor.js';
 import { ServiceWork, type ServiceRules } from './service-work.js';
 import { groupTasks } from './slot.js';
 import type { TaskFix } from './task-init.js';
@@ -38,6 +38,8 @@ class JobRules implements ServiceRules {
   readonly #touched = new Map<string, Map<string, TaskPlace>>();
   /** Nodes that may have become usable. */
   readonly #dirtyNodes = new Set<string>();
+  /** For each job whose next run waits, by service id: the ids of its earlier tasks that have not stopped yet. */
+  readonly #stopping = new Map<string, Set<string>>();
 
   constructor(
     private readonly deps: OrchestratorDeps,
@@ -63,6 +65,7 @@ class JobRules implements ServiceRules {
     else if (event.table === 'service' && (event.kind === 'remove' || event.object.pendingDelete)) {
       this.#jobs.delete(event.object.id);
       this.#touched.delete(event.object.id);
+      this.#stopping.delete(event.object.id);
     }
   }
 
@@ -72,6 +75,8 @@ class JobRules implements ServiceRules {
 
   #observeTask(event: ObjectEvent & { readonly table: 'task' }): void {
     const task = event.object;
+    const stopping = event.kind === 'remove' || hasEnded(task) ? this.#stopping.get(task.serviceId) : undefined;
+    if (stopping?.delete(task.id) === true && stopping.size === 0) this.work.serviceDirty(task.serviceId);
     if (task.jobIteration === undefined || !this.#jobs.has(task.serviceId)) return;
     if (event.kind === 'remove') return this.#touch(task);
     if (hasEnded(task) || !isRunnable(task)) this.#touch(task);
@@ -101,6 +106,7 @@ class JobRules implements ServiceRules {
   }
 
   #nodeLost(nodeId: string): void {
+    for (const serviceId of this.#stopping.keys()) this.work.serviceDirty(serviceId);
     const tasks = this.deps.store.view((tx) => tx.find('task', by.node(nodeId)));
     for (const task of tasks) if (task.jobIteration !== undefined && isRunnable(task)) this.work.taskFailed(task.id);
   }
@@ -148,15 +154,23 @@ class JobRules implements ServiceRules {
     if (service === undefined || iteration === undefined || service.pendingDelete) return;
     const before = this.#jobs.get(serviceId);
     if (before !== undefined && before.iteration !== iteration) this.work.restarts.forget(serviceId);
-    const progress = new JobProgress(iteration);
-    this.#jobs.set(serviceId, progress);
     this.#touched.delete(serviceId);
+    this.#stopping.delete(serviceId);
     const own: Task[] = [];
     for (const task of tasks) {
       if (task.jobIteration?.index === iteration) own.push(task);
       else if (isOutdated(service, task)) this.work.desire(batch, task, TaskState.REMOVE);
       if (pace.isDue()) await pace.rest();
     }
+    // Two runs never overlap, because both could write to the same files.
+    const stopping = own.length > 0 ? [] : stoppingOf(tasks, (nodeId) => this.#nodes.get(nodeId));
+    if (stopping.length > 0) {
+      this.#jobs.delete(serviceId);
+      this.#stopping.set(serviceId, new Set(stopping.map(({ taskId }) => taskId)));
+      return;
+    }
+    const progress = new JobProgress(iteration);
+    this.#jobs.set(serviceId, progress);
     for (const [key, slot] of groupTasks(own, (task) => slotKey(service, task))) {
       progress.set(key, jobSlotState(slot, isPerNode(service)));
     }

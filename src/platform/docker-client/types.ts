@@ -78,6 +78,7 @@ export interface ContainerInspect {
     readonly Hostname?: string;
     readonly Tty: boolean;
     readonly OpenStdin?: boolean;
+    readonly StopSignal?: string;
     readonly Labels: Readonly<Record<string, string>> | null;
     readonly Healthcheck?: HealthSettings;
   };

@@ -44,6 +44,10 @@ requires({ root: true, dockerd: true, cli: true })('services that are restarted 
       return linesIn('server') === times + 1;
     });
 
+  async function forgetEvents(): Promise<void> {
+    for (let at = 0; at < EVENTS; at++) await engine.engine.json('POST', '/images/busybox/tag?repo=noise');
+  }
+
   beforeAll(async () => {
     const cliPath = installedClis()[0]?.path ?? '';
     dockerd = await lab.dockerd('bare', { args: ['--storage-driver', 'vfs'] });
@@ -62,7 +66,7 @@ requires({ root: true, dockerd: true, cli: true })('services that are restarted 
     await create('slow', 'echo row >>/d/slow; until [ -e /d/go ]; do sleep 0.1; done');
     await converged(docker, 'slow', 1);
     await cameBack(0);
-    for (let at = 0; at < EVENTS; at++) await engine.engine.json('POST', '/images/busybox/tag?repo=noise');
+    await forgetEvents();
     writeFileSync(`${directory}/go`, '');
     await ranOnce('slow');
   });
@@ -90,6 +94,26 @@ requires({ root: true, dockerd: true, cli: true })('services that are restarted 
     await cameBack(3);
     await ranOnce('seed');
     await ranOnce('slow');
+  });
+
+  it('fails a job that ends with 0 because its engine stops, and completes one that outlasts swarmd', async () => {
+    const job = words('--mode replicated-job --restart-condition none');
+    await create('migration', 'trap "exit 0" TERM; sleep 9999 & wait', ...job);
+    await converged(docker, 'migration', 1);
+    await dockerd.stop();
+    await dockerd.start();
+    await waitFor('the job to fail', async () => (await states('migration')).includes('Shutdown Failed'));
+
+    await create('report', 'trap : USR1; until [ -e /d/done ]; do sleep 0.1; done', ...job);
+    await converged(docker, 'report', 1);
+    const [container = ''] = (await containersOf(engine, 'report')).map(({ ID }) => ID);
+    await ours.kill();
+    await forgetEvents();
+    await ours.start();
+    await engine.ok(['kill', '--signal', 'USR1', container]);
+    writeFileSync(`${directory}/done`, '');
+    await waitFor('the job to end', async () => !(await states('report')).includes('Complete Running'));
+    expect(await states('report')).toEqual(['Complete Complete']);
   });
 
   it('keeps the old tasks if those of an update end with 0 before they are healthy', async () => {

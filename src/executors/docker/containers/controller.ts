@@ -154,7 +154,7 @@ export class DockerController implements Controller {
 
   async hasEndedByItself(signal: AbortSignal): Promise<boolean> {
     const container = await this.#find(signal);
-    return container !== undefined && this.#engine.wasUnsignalled(container, signal);
+    return container !== undefined && this.#engine.hasEndedByItself(container, signal);
   }
 
   async shutdown(signal: AbortSignal): Promise<void> {

@@ -12,7 +12,7 @@ import {
 } from '../../../platform/docker-client/index.js';
 import { ATTACHMENT_EVENTS, CHANGE_EVENTS, EventHub, NETWORK_EVENTS, PLUGIN_EVENTS, TASK_EVENTS } from './event-hub.js';
 import { RefusedLogins } from '../images/refused-logins.js';
-import { Unsignalled } from './signals.js';
+import { ContainerEnds } from './signals.js';
 import { StalledPulls, type PullMessage } from '../images/stalled-pulls.js';
 
 /**
@@ -31,7 +31,7 @@ const LAST_EVENTS_MS = 20_000;
 export class Engine {
   /** Events of task containers, by container name. */
   readonly events: EventHub;
-  readonly #unsignalled = new Unsignalled();
+  readonly #ends = new ContainerEnds();
   /** Events of plugins, by plugin id. */
   readonly pluginEvents: EventHub;
   /** Events of containers without a service, by attachment and by container id. */
@@ -64,7 +64,7 @@ export class Engine {
   ) {
     this.stalledPulls = new StalledPulls(clock);
     this.refusedLogins = new RefusedLogins(clock);
-    this.events = new EventHub(client, clock, log, TASK_EVENTS, this.#unsignalled);
+    this.events = new EventHub(client, clock, log, TASK_EVENTS, this.#ends);
     this.pluginEvents = new EventHub(client, clock, log, PLUGIN_EVENTS);
     this.attachmentEvents = new EventHub(client, clock, log, ATTACHMENT_EVENTS);
     this.networkEvents = new EventHub(client, clock, log, NETWORK_EVENTS);
@@ -174,16 +174,17 @@ export class Engine {
     return this.call<ContainerInspect>({ method: 'GET', path: `${containerPath(name)}/json` }, signal);
   }
 
-  /** Whether the engine is known to have sent no signal to an ended container, so that it has exited by itself. */
-  async wasUnsignalled({ Id, State }: ContainerInspect, signal: AbortSignal): Promise<boolean> {
+  /**
+   * Whether an ended container is known to have exited by itself.
+   * @throws TemporaryError if the engine cannot be asked now.
+   */
+  async hasEndedByItself(container: ContainerInspect, signal: AbortSignal): Promise<boolean> {
     try {
       return await within(this.clock, LAST_EVENTS_MS, signal, (limited) =>
-        this.#unsignalled.has(this.client, Id, State.FinishedAt ?? '', limited),
+        this.#ends.isByItself(this.client, container, limited),
       );
     } catch (error) {
-      signal.throwIfAborted();
-      this.log.debug({ error: errorText(error) }, 'cannot read the last events of a container');
-      return false;
+      throw new TemporaryError(`cannot read how the container ended: ${errorText(error)}`, error);
     }
   }
 

@@ -2,7 +2,7 @@ import { attachmentsOf } from '../../../api/index.js';
 import { canceled, errorText, SetMap, sleep } from '../../../base/index.js';
 import type { Clock, Logger, WakeUp } from '../../../base/index.js';
 import { jsonMessages, type DockerClient, type EngineEvent } from '../../../platform/docker-client/index.js';
-import { ALL_EVENTS, type Unsignalled } from './signals.js';
+import { ALL_EVENTS, type ContainerEnds } from './signals.js';
 
 /** Wait before a lost event stream is opened again, in milliseconds. */
 const RECONNECT_MS = 500;
@@ -75,7 +75,7 @@ export class EventHub {
     readonly clock: Clock,
     readonly log: Logger,
     readonly kind: EventKind,
-    private readonly unsignalled?: Unsignalled,
+    private readonly ends?: ContainerEnds,
   ) {}
 
   /** Notifies `wakeUp` of every event with this key, until disposed. */
@@ -96,20 +96,20 @@ export class EventHub {
   async #run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        const query = { filters: JSON.stringify(this.kind.filters), ...(this.unsignalled && { since: ALL_EVENTS }) };
+        const query = { filters: JSON.stringify(this.kind.filters), ...(this.ends && { since: ALL_EVENTS }) };
         const chunks = await this.client.open({ method: 'GET', path: '/events', query }, signal);
         this.onConnectionChanged?.(true);
         // Events from before the stream was open are missed, so all listeners must check.
         this.#notifyAll();
         for await (const event of jsonMessages<EngineEvent>(chunks)) {
-          this.unsignalled?.observe(event);
+          this.ends?.observe(event);
           for (const key of this.kind.keysOf(event)) this.#notify(key);
         }
       } catch (error) {
         if (!signal.aborted) this.log.debug({ error: errorText(error) }, 'the event stream of the engine ended');
       }
       if (!signal.aborted) this.onConnectionChanged?.(false);
-      this.unsignalled?.clear();
+      this.ends?.clear();
       await sleep(this.clock, RECONNECT_MS, signal).catch(() => undefined);
     }
   }
