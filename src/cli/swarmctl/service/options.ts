@@ -102,7 +102,7 @@ function updates(): readonly Option[] {
   const failure = { update: 'pause, continue or rollback', rollback: 'pause or continue' };
   return [
     ...(['update', 'rollback'] as const).flatMap((kind) => [
-      new Option(`--${kind}-parallelism <count>`, `tasks replaced at once in ${an(kind)} (default 0: all)`),
+      new Option(`--${kind}-parallelism <count>`, `tasks replaced at once in ${an(kind)} (default 1; 0: all)`),
       new Option(`--${kind}-delay <duration>`, 'delay between tasks (default 0s)'),
       new Option(`--${kind}-on-failure <action>`, `${failure[kind]} (default pause)`),
       new Option(`--${kind}-order <order>`, 'stop-first or start-first (default stop-first)'),

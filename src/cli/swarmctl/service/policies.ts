@@ -85,7 +85,7 @@ export function rollbackOf(present: UpdateConfig | undefined, flags: ServiceFlag
   });
 }
 
-/** If the flags create a config without a parallelism, it is 0: all tasks at once, as in SwarmKit. */
+/** A new config replaces one task at a time, as a service without a config does. */
 function configOf(
   prefix: string,
   present: UpdateConfig | undefined,
@@ -95,7 +95,7 @@ function configOf(
   if (Object.values(flags).every((flag) => flag === undefined)) return present;
   const { parallelism, delay, onFailure, order, monitor, maxFailureRatio } = flags;
   return {
-    ...(present ?? create(UpdateConfigSchema)),
+    ...(present ?? create(UpdateConfigSchema, { parallelism: 1n })),
     ...(parallelism === undefined ? {} : { parallelism: parseCount(`${prefix}-parallelism`, parallelism) }),
     ...(delay === undefined ? {} : { delay: parseDuration(`${prefix}-delay`, delay) }),
     ...(onFailure === undefined ? {} : { failureAction: parseChoice(`${prefix}-on-failure`, onFailure, actions) }),

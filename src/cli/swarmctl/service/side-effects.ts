@@ -95,12 +95,8 @@ export function sideEffects(
     const remedy = adding === undefined ? 'repeat those that should stay' : `${adding} keeps the others`;
     return `${typed} replaces all ${items}, and removes ${listed}; ${remedy}`;
   });
-  const allAtOnce = (['update', 'rollback'] as const)
-    .filter((kind) => before[kind] === undefined && after[kind] !== undefined)
-    .filter((kind) => flags[`${kind}Parallelism`] === undefined)
-    .map((kind) => `${kind}s will replace all tasks at once; --${kind}-parallelism 1 keeps replacing one at a time`);
   const stack = stackOf(before);
   const leaves = stack !== undefined && stackOf(after) !== stack;
   const leaving = `the service leaves stack ${stack}, which can no longer deploy it; a stack without services loses its revisions`;
-  return [...removals, ...allAtOnce, ...(leaves ? [leaving] : [])];
+  return [...removals, ...(leaves ? [leaving] : [])];
 }

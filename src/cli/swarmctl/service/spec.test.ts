@@ -149,7 +149,7 @@ describe('a new service', () => {
     refused({ ports: ['80'] }, /^--ports/);
   });
 
-  test('policies, with the defaults of stock SwarmKit for missing flags', () => {
+  test('policies, with the defaults of Docker for missing flags', () => {
     const spec = newServiceSpec({
       ...NAMED,
       restartDelay: '1s',
@@ -157,7 +157,7 @@ describe('a new service', () => {
       rollbackOrder: 'start-first',
     });
     expect(spec.task?.restart).toMatchObject({ condition: RestartPolicy_RestartCondition.ANY, delay: { seconds: 1n } });
-    expect(spec.update).toMatchObject({ parallelism: 0n, delay: { seconds: 10n } });
+    expect(spec.update).toMatchObject({ parallelism: 1n, delay: { seconds: 10n } });
     expect(spec.rollback).toMatchObject({ order: UpdateConfig_UpdateOrder.START_FIRST });
   });
 

@@ -86,7 +86,6 @@ it.each([
   ['--network back', 'removes front'],
   ['--ports 81:81', 'removes *:8080->80/tcp'],
   ['--ulimit core=1', 'removes nofile'],
-  ['--update-delay 5s', 'all tasks at once'],
   [`--label-rm ${NAMESPACE_LABEL}`, 'leaves stack app'],
 ])('%s names its side effect, and asks only at a terminal', async (flags, effect) => {
   const { spec } = world.service();
