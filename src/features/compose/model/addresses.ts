@@ -65,9 +65,9 @@ export function addressLabels(
  */
 export function ownsAddress(namedService: NamedService, deployTarget: DeployTarget): boolean {
   if (writtenAddressesOf(namedService).length > 0) return true;
-  const { deploy, network_mode } = namedService.service;
+  const { deploy, network_mode, needsBalancer = false } = namedService.service;
   const startsFirst = [deploy?.update_config?.order, deploy?.rollback_config?.order].includes('start-first');
-  const wantsBalancer = startsFirst || deploy?.endpoint_mode === 'vip';
+  const wantsBalancer = startsFirst || needsBalancer || deploy?.endpoint_mode === 'vip';
   const isServer = hasOneTask(namedService) && !isJob(namedService) && network_mode === undefined;
   return isServer && !wantsBalancer && hasComposeDefaults(namedService, deployTarget);
 }

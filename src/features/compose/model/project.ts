@@ -82,6 +82,8 @@ export interface ProjectService {
   readonly credential_spec?: object;
   readonly security_opt?: readonly string[];
   readonly deploy?: Deploy;
+  /** Not a key of Compose. `withStartFirst` sets it, so that a later change of the order replaces no task. */
+  readonly needsBalancer?: true;
 }
 
 interface Attachment {

@@ -8,6 +8,7 @@ import { FIRST_START_LABEL, PATIENT } from '../../start-order/model/index.js';
 import { addressLabels } from './addresses.js';
 import { checkClosedPorts } from './closed-ports.js';
 import { withDatabasePorts } from './database-ports.js';
+import { withStartFirst } from './start-first.js';
 import { hasComposeDefaults } from './defaults.js';
 import { deploySection } from './deploy-section.js';
 import { noteDifferences } from './differences.js';
@@ -47,7 +48,7 @@ const VERSIONS_KEPT = '3';
  */
 export function translate(written: Project, deployTarget: DeployTarget, remarks: Remarks): StackFile {
   checkKeys(written, remarks);
-  const project = withDatabasePorts(written, deployTarget, remarks);
+  const project = withStartFirst(withDatabasePorts(written, deployTarget, remarks), deployTarget);
   const file = {
     services: mapValues(project.services, (service, name) =>
       translateService({ name, service, project }, deployTarget, remarks),
