@@ -12,9 +12,9 @@
 //
 // With the process executor, leave out the mounts and the socket.
 //
-// A deployment or a rollback that sets the number back does stop tasks: no client can prevent that. The autoscaler
-// returns to the higher number 30 s after it has ended, and then shrinks the service only as the load allows. A higher
-// number holds at once, and 0 stops the service until somebody sets more. It stores nothing, so after its own restart
+// A deployment with another number, or one by docker stack deploy, does stop tasks. The autoscaler returns to the higher
+// number 30 s after it has ended, and then shrinks the service only as the load allows. A higher number
+// holds at once, and 0 stops the service until somebody sets more. It stores nothing, so after its own restart
 // it goes by the load alone. Each of its changes is an update, so that is what `docker service rollback` undoes.
 import { ClientError, connect, type Client, type Leader, type Service, type Task } from 'swarmkit-ts/client';
 

@@ -1,4 +1,5 @@
 import { create, DeclaredStackSchema, Deployment_State, noticeLine, shownNodeName } from '../api/index.js';
+import { aftermathText } from './text/aftermath.js';
 import { oneLine, printable, type Clock } from '../base/index.js';
 import { readyProject, type Review } from '../features/compose/client/deploy-project.js';
 import { openToolchain } from '../features/compose/client/toolchain.js';
@@ -217,9 +218,10 @@ export class StackCalls {
     for (const notice of conflicts) await this.#writer.note(oneLine(noticeLine(notice)));
     if (ended.state === Deployment_State.SUCCEEDED) return seen;
     if (ended.state === Deployment_State.OVERTAKEN) throw new ClientError('overtaken', ended.reason, seen);
-    const { failedTasks } = await examineFailure(connection, ended);
+    const { failedTasks, aftermath } = await examineFailure(connection, ended, following.deadlineMs);
     const logs = failedTasks.flatMap(({ service, lastLines }) => lastLines.map((line) => `${service} | ${line}`));
-    throw new ClientError('failed', [ended.reason, ...logs].map(printable).join('\n'), seen);
+    const lines = [ended.reason, ...logs, ...[aftermathText(ended.stack, aftermath) ?? []].flat()];
+    throw new ClientError('failed', lines.map(printable).join('\n'), seen);
   }
 }
 

@@ -46,6 +46,7 @@ const CALLERS = [
   'src/manager/control-api/cluster.ts',
   'src/manager/control-api/deps.ts',
   'src/manager/control-api/resource.ts',
+  'src/manager/control-api/rollback-target.ts',
   'src/manager/control-api/service-references.ts',
   'src/manager/control-api/service-update.ts',
   'src/manager/control-api/service.ts',

@@ -34,6 +34,8 @@ interface SimVolume {
   /** It is on a network file system. */
   readonly isShared?: boolean;
   stamp?: Stamp;
+  /** When a container last started with it, and added its file. */
+  startedMs?: number;
   /** During a takeover: the files that deployments have added. */
   additions?: string[] | undefined;
 }
@@ -141,6 +143,7 @@ export class SimVolumes implements LocalVolumes {
       const { files, mounts } = this.ensure(volume);
       files.push(name);
       mounts.push(name);
+      this.ensure(volume).startedMs = this.clock.nowMs();
     }
   }
 
@@ -191,6 +194,11 @@ export class SimVolumes implements LocalVolumes {
 
   async fingerprint(name: string): Promise<string | undefined> {
     return this.volumes.get(name)?.files.join('\n');
+  }
+
+  async hasChangedSince(name: string, sinceMs: number): Promise<boolean | undefined> {
+    const volume = this.volumes.get(name);
+    return volume && (volume.startedMs ?? -Infinity) >= sinceMs;
   }
 
   async create(name: string, labels: LocalVolume['labels'], signal: AbortSignal): Promise<void> {

@@ -6,6 +6,7 @@ import {
   type Service,
   type UpdateStatus,
 } from '../api/index.js';
+import { withRaisedCount } from './scaling.js';
 import { waitedWords, failedWaitOf, withMessage, type Wait } from './waits.js';
 
 /** How an update ended, or why it stopped. */
@@ -72,7 +73,7 @@ export function rolledBack(service: Service, status: UpdateStatus, cause: string
   const state = UpdateStatus_UpdateState.ROLLBACK_STARTED;
   return {
     ...service,
-    spec: service.previousSpec && { ...service.previousSpec },
+    spec: service.previousSpec && { ...withRaisedCount(service.previousSpec, service) },
     specVersion: service.previousSpecVersion,
     previousSpec: undefined,
     previousSpecVersion: undefined,

@@ -24,6 +24,7 @@ import { planDeployment } from '../../src/features/deployments/client/index.js';
 import { newOrder } from '../../src/features/deployments/client/submit.js';
 import { lossesOfPlan } from '../../src/features/deployments/manager/index.js';
 import { VERSIONS_LABEL } from '../../src/features/secret-versions/model/labels.js';
+import { STACK_ON_FAILURE_LABEL } from '../../src/features/stacks/model/index.js';
 import { AFTER_LABEL } from '../../src/features/start-order/model/index.js';
 import { lossIds } from '../../src/specs/losses.js';
 
@@ -92,6 +93,7 @@ function serviceItem(
   const labels = Object.entries({
     [NAMESPACE_LABEL]: stack,
     [AFTER_LABEL]: given.get('after'),
+    [STACK_ON_FAILURE_LABEL]: given.has('pauses') ? 'pause' : undefined,
     ...Object.fromEntries([...given].filter(([key]) => key.includes('.'))),
   }).flatMap(([key, value]) => (value === undefined ? [] : [[key, value] as const]));
   const secret = { secretName: `${stack}_key`, target: { case: 'file', value: { name: 'key' } } } as const;

@@ -16,11 +16,14 @@ export type Images = Partial<Record<'db' | 'migrate' | 'web' | 'worker', string>
 /** The labels of containers whose image begins with `slow`. */
 const PATIENT = { 'com.swarmkit.first-start': 'patient' };
 
+/** Keeps a failed deployment as it is, for tests about that state. */
+const PAUSES = { 'com.swarmkit.stack.on-failure': 'pause' };
+
 export function shopSpec(name: string, image: string, labels: Readonly<Record<string, string>> = {}): ServiceSpec {
   const isJob = name === 'migrate';
   const after = name === 'db' ? {} : { 'com.swarmkit.after': isJob ? 'db' : 'migrate' };
   return create(ServiceSpecSchema, {
-    annotations: { name: `shop_${name}`, labels: { [NAMESPACE_LABEL]: 'shop', ...after, ...labels } },
+    annotations: { name: `shop_${name}`, labels: { [NAMESPACE_LABEL]: 'shop', ...PAUSES, ...after, ...labels } },
     task: {
       runtime: {
         case: 'container',

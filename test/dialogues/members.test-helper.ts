@@ -7,7 +7,8 @@ import { isUp } from '../../src/manager/orchestrator/task.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
 
-export const MEMBER = 'healthy com.swarmkit.data=stay com.swarmkit.member-of=db';
+/** A failed deployment pauses, because these tests are about what the group then goes through. */
+export const MEMBER = 'healthy pauses com.swarmkit.data=stay com.swarmkit.member-of=db';
 export const DEPLOY = 'deploy --timeout 2m';
 
 export function members(image: string, count = 3, words = ''): string[] {

@@ -241,12 +241,24 @@ describe('a deployment', () => {
   });
 
   it('that fails gets a way back which removes no database', async () => {
-    await run('declare web web:1', 'deploy', 'image web:2 missing', 'declare web web:2', `declare db redis:7 ${STAY}`);
+    await run(
+      'declare web web:1',
+      'deploy',
+      'image web:2 missing',
+      'declare web web:2 pauses',
+      `declare db redis:7 ${STAY}`,
+    );
     expect(await dialogue.answer('deploy')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);
   });
 
   it('gets no way back that removes a database which the mistake has disguised', async () => {
-    await run('declare web web:1', 'deploy', 'image web:2 missing', 'declare web web:2', `declare db redis:7 ${STAY}`);
+    await run(
+      'declare web web:1',
+      'deploy',
+      'image web:2 missing',
+      'declare web web:2 pauses',
+      `declare db redis:7 ${STAY}`,
+    );
     await dialogue.answer('deploy');
     await run('declare db redis:7');
     expect(await dialogue.answer('deploy --lose PRINTED')).toMatch(/to go back: swarmctl stack rollback shop --to 1$/m);

@@ -91,11 +91,13 @@ it('does not ask before a rollback that keeps the volumes', async () => {
   expect(await dialogue.answer('stack rollback shop')).toContain('shop is rolled back');
 });
 
-it('goes back by itself to the earlier image, and keeps the volume to which the failed one may have written', async () => {
+it('does not go back by itself to an image that would get the files of the failed one', async () => {
   await deploy('db:bad', 'pg2');
   await dialogue.answer('advance 1m');
-  expect([mounted(), await dialogue.answer('images')]).toEqual([['pg2'], expect.stringContaining('db:1')]);
-  expect(findings()).toMatchObject([{ code: 'stack-went-back' }]);
+  expect([mounted(), await dialogue.answer('images')]).toEqual([['pg2'], expect.not.stringContaining('db:1')]);
+  expect(findings()).toMatchObject([
+    { code: 'stack-cannot-go-back', why: expect.stringContaining('changed files in volume pg2') },
+  ]);
 });
 
 it('does not go back by itself to a volume that an earlier deployment has left', async () => {

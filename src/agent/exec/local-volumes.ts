@@ -25,6 +25,8 @@ export interface LocalVolumes {
   classify(name: string, signal: AbortSignal): Promise<VolumeContent>;
   /** A text that changes whenever one of its files does. Undefined if they cannot all be listed. */
   fingerprint(name: string, signal: AbortSignal): Promise<string | undefined>;
+  /** Whether a file was written or added after that time. Undefined if they cannot all be listed. */
+  hasChangedSince(name: string, sinceMs: number, signal: AbortSignal): Promise<boolean | undefined>;
   /** Creates the volume. An existing one is left as it is. */
   create(name: string, labels: Readonly<Record<string, string>>, signal: AbortSignal): Promise<void>;
   /** Fails while any container mounts it, also a stopped one. */

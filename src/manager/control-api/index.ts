@@ -12,6 +12,7 @@ export type {
 } from './deps.js';
 export { createNetwork, relabelNetwork } from './network.js';
 export { createPayload, updatePayload } from './payload.js';
+export { keepsPreviousSpec, withPreviousSpecOf } from './rollback-target.js';
 export { checkSecretDriver } from './secret.js';
 export { asksForPlan, draftService, removeService, reviewService } from './service.js';
 export { checkService, storeService } from './service-write.js';

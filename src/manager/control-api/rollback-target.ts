@@ -1,4 +1,5 @@
 import { isRunnable, UpdateStatus_UpdateState, type Service, type ServiceSpec, type Task } from '../../api/index.js';
+import { isCleared } from '../../features/start-order/model/index.js';
 import { THRESHOLDS, uptimeMs } from '../../specs/replicas.js';
 import { haveSameMeaning } from '../../specs/same-meaning.js';
 import { sameProgram } from '../../specs/task-dirty.js';
@@ -15,12 +16,20 @@ export function keepsPreviousSpec(
   tasksOf: () => readonly Task[],
   nowMs: number,
 ): boolean {
-  const { spec: current, previousSpec, updateStatus } = service;
-  if (current === undefined || previousSpec === undefined) return false;
-  if (haveSameMeaning(current, spec)) return true;
+  // A rollback never waits for the start order, so it must not lead to a version that still does.
+  if (!isCleared(service, tasksOf)) return true;
+  if (service.spec === undefined || service.previousSpec === undefined) return false;
+  return isUnfinished(service, tasksOf, nowMs) || haveSameMeaning(service.spec, spec);
+}
+
+export function withPreviousSpecOf({ previousSpec, previousSpecVersion }: Service, updated: Service): Service {
+  return { ...updated, previousSpec, previousSpecVersion };
+}
+
+function isUnfinished({ spec, updateStatus }: Service, tasksOf: () => readonly Task[], nowMs: number): boolean {
   if (updateStatus?.state !== UPDATING && updateStatus?.state !== PAUSED) return false;
   // An update stays paused even if its tasks recover, and these may have served for months.
   const tasks = tasksOf().filter(isRunnable);
-  const isCurrent = (task: Task): boolean => sameProgram(current.task, task.spec);
+  const isCurrent = (task: Task): boolean => sameProgram(spec?.task, task.spec);
   return !(tasks.every(isCurrent) && tasks.some((task) => uptimeMs(task, nowMs) >= THRESHOLDS.revision.steadyMs));
 }

@@ -17,6 +17,7 @@ import {
 import { refusal } from '../../base/index.js';
 import { asByPerson, mayOverrule } from '../../features/automation/model/index.js';
 import { keptMountsOf, withKeptMounts } from '../../specs/kept-mounts.js';
+import { isScaling, scaledFromAfter, withRaisedCount } from '../../specs/scaling.js';
 import { hasStopPhase } from '../../specs/stops.js';
 import { equalTaskSpecs } from '../../specs/task-dirty.js';
 import { unimplemented } from './errors.js';
@@ -43,6 +44,7 @@ export function updated(old: Service, spec: ServiceSpec, version: Version, nowMs
     ...nextRun(kept, nowMs),
     meta: metaFor(old, version),
     spec: sharing(spec, old.spec),
+    scaledFrom: scaledFromAfter(old, spec),
     // The version before this update, so it always differs from the object's own version. Do not compare the two.
     specVersion: create(VersionSchema, { index: old.meta?.version?.index ?? 0n }),
     ...(old.spec === undefined ? {} : { previousSpec: asByPerson(withOwnLogin(old.spec, old)) }),
@@ -50,7 +52,10 @@ export function updated(old: Service, spec: ServiceSpec, version: Version, nowMs
   };
 }
 
-/** The service with current and previous spec swapped. FailedPrecondition when there is no previous spec. */
+/**
+ * The service with current and previous spec swapped. A raised replica count stays, unless that was the last change.
+ * FailedPrecondition when there is no previous spec.
+ */
 export function rolledBack(
   old: Service,
   version: Version,
@@ -61,11 +66,14 @@ export function rolledBack(
     throw refusal(`service ${old.id} does not have a previous spec`);
   }
   const { spec: _, specVersion: __, previousSpecVersion: ___, ...kept } = old;
+  const previous = prepare(old.previousSpec);
+  const spec = isScaling(old.spec, previous) ? previous : withRaisedCount(previous, old);
   return {
     ...nextRun(kept, nowMs),
     meta: metaFor(old, version),
     // Copied, because `seenAt` relies on every change of a spec storing a new object.
-    spec: { ...prepare(old.previousSpec) },
+    spec: { ...spec },
+    scaledFrom: scaledFromAfter(old, spec),
     ...(old.previousSpecVersion === undefined ? {} : { specVersion: old.previousSpecVersion }),
     ...(old.spec === undefined ? {} : { previousSpec: asByPerson(withOwnLogin(old.spec, old)) }),
     ...(old.specVersion === undefined ? {} : { previousSpecVersion: old.specVersion }),

@@ -16,7 +16,7 @@ import {
 import { newId, refusal } from '../../base/index.js';
 import { volumePatterns } from '../../features/data/model/index.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
-import { keepingRollbackTarget } from '../../features/start-order/model/index.js';
+import { isCleared } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { lossIdsInLabel } from '../../specs/losses.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
@@ -34,7 +34,7 @@ import {
 } from './deps.js';
 import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
-import { keepsPreviousSpec } from './rollback-target.js';
+import { keepsPreviousSpec, withPreviousSpecOf } from './rollback-target.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
 import { checkService, storeService } from './service-write.js';
@@ -132,11 +132,9 @@ export function draftService(
     ? rolledBack(before, version, nowMs, (previous) => restored(tx, control, previous, before))
     : updated(before, spec, version, nowMs);
   const tasksOf = () => tx.find('task', by.service(serviceId));
-  const { previousSpec, previousSpecVersion } = before;
-  const safe =
-    !rollback && keepsPreviousSpec(before, spec, tasksOf, nowMs)
-      ? { ...changed, previousSpec, previousSpecVersion }
-      : keepingRollbackTarget(before, changed, tasksOf);
+  // As in Docker, a second rollback undoes the first, unless that would start a version that still waits for its turn.
+  const keeps = rollback ? !isCleared(before, tasksOf) : keepsPreviousSpec(before, spec, tasksOf, nowMs);
+  const safe = keeps ? withPreviousSpecOf(before, changed) : changed;
   return { ...draft, after: withMemory(tx, control, safe) };
 }
 

@@ -129,7 +129,7 @@ it('goes on under a new leader', async () => {
   expect(world.texts).toEqual(['2 -> 4']);
 });
 
-it('returns to its number after a deployment that has set it back, and does not overtake that', async () => {
+it('returns to its number after a deployment that has set another, and does not overtake that', async () => {
   const world = await World.start();
   const { cluster, swarm } = world;
   const connection = new Connection(
@@ -156,10 +156,12 @@ it('returns to its number after a deployment that has set it back, and does not 
   expect(world.texts).toEqual(['2 -> 4', '4 -> 7']);
 
   const slow = { ...WEB, name: 'other', labels: {}, task: { container: { image: 'slow' } } };
-  expect(await cluster.wait(deploy('two', WEB, slow), 5 * MINUTE_MS)).toMatchObject({ state: 'succeeded' });
+  expect(await cluster.wait(deploy('two', { ...WEB, replicated: { replicas: 3 } }, slow), 5 * MINUTE_MS)).toMatchObject(
+    { state: 'succeeded' },
+  );
   expect(world.lines).toContain('web: rests until the deployment of its stack has ended');
   await world.pass(0.5);
-  expect(world.texts.slice(2)).toEqual(['2 -> 7']);
+  expect(world.texts.slice(2)).toEqual(['3 -> 7']);
 });
 
 it('rests at 0, during an update, and while tasks find no node', async () => {

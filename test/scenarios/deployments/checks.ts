@@ -19,6 +19,7 @@ export const CHECKS = [
   'data: a volume has one writer',
   'way back: it leads to what ran',
   'way back: it works',
+  'way back: the swarm has taken it as it says',
   'parts: the next leader writes the rest',
   'calm: a sound file is deployed',
   'calm: nothing is left over',

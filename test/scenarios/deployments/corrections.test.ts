@@ -9,7 +9,7 @@ import { Stage } from './stage.js';
 
 const PLAIN: Style = {
   hasHealthChecks: false,
-  goesBack: false,
+  onFailure: 'pause',
   isLarge: false,
   retries: false,
   failureAction: 'PAUSE',

@@ -10,7 +10,7 @@ import { Stage } from './stage.js';
 
 const STYLE: Style = {
   hasHealthChecks: true,
-  goesBack: false,
+  onFailure: 'pause',
   isLarge: false,
   retries: false,
   failureAction: 'PAUSE',

@@ -35,6 +35,8 @@ export function judgeHistory(facts: Facts): void {
   for (const command of facts.commands) {
     if (command.deploy !== undefined) judgeRefusal(facts, command, command.deploy.file);
     judgeAnswer(facts, command);
+    const [, revision] = /^shop is back on revision (\d+)/m.exec(command.terminal.err) ?? [];
+    if (revision !== undefined) judgeWentBack(facts, command, Number(revision));
     for (const [, service = ''] of command.terminal.err.matchAll(/^(\w+) keeps its old version$/gm)) {
       judgeKept(facts, command, service);
     }
@@ -114,8 +116,7 @@ function judgeSuccess(facts: Facts, { record, startMs, endMs }: Seen): void {
   log.judge(
     file === undefined ? 'success: the revision ran again' : 'success: exactly this version ran',
     subject,
-    declared.length > 0 &&
-      [endMs, endMs - REPORT_MS].some((ms) => wanted.every((one) => containers.ranExactly(one, ms))),
+    declared.length > 0 && [endMs, endMs - REPORT_MS].some((ms) => wanted.every((one) => ranAsWanted(facts, one, ms))),
     wanted.map((one) => `${containers.textAt(one.service, endMs)}, not ${one.replicas} of ${one.version}`).join('; '),
   );
   if (file === undefined) return;
@@ -126,6 +127,34 @@ function judgeSuccess(facts: Facts, { record, startMs, endMs }: Seen): void {
         one.release === file.release && one.state === 'completed' && one.startMs >= startMs && one.endMs <= endMs,
     );
   log.judge('success: its migration has completed', subject, isMigrated, 'it has not');
+}
+
+/** A service may have more replicas than it declares, but only as many as somebody has scaled it to. */
+function ranAsWanted({ containers, commands }: Facts, wanted: Wanted, ms: number): boolean {
+  const scaled = commands.flatMap(({ line, startMs }) => {
+    const count = Number(new RegExp(`scale ${wanted.service}=(\\d+)`).exec(line)?.[1]);
+    return startMs <= ms && wanted.replicas > 0 && count > wanted.replicas ? [count] : [];
+  });
+  return [wanted.replicas, ...scaled].some((replicas) => containers.ranExactly({ ...wanted, replicas }, ms));
+}
+
+/** Each service that the failed deployment has changed ran as in that revision, when the rollback ended. */
+function judgeWentBack(facts: Facts, command: Command, revision: number): void {
+  const { log, witness, containers } = facts;
+  const [failed] = witness.by(command.name);
+  const rollback = failed && witness.deployments.get(failed.record.number + 1);
+  if (failed === undefined || rollback === undefined) return;
+  const isUpdated = ({ service }: Wanted): boolean =>
+    failed.record.services.some(({ name, change }) => name === service && change === DeployedService_Change.UPDATED) &&
+    !rollback.record.services.some((one) => one.name === service && lacksNode(one));
+  const wanted = (witness.revisions.get(revision) ?? []).filter(isUpdated);
+  const { endMs } = rollback;
+  log.judge(
+    'way back: the swarm has taken it as it says',
+    command.name,
+    [endMs, endMs - REPORT_MS].some((ms) => wanted.every((one) => ranAsWanted(facts, one, ms))),
+    wanted.map((one) => `${containers.textAt(one.service, endMs)}, not ${one.replicas} of ${one.version}`).join('; '),
+  );
 }
 
 function judgeFailure({ log, commands, containers }: Facts, { record, startMs, endMs }: Seen): void {
@@ -154,7 +183,7 @@ function judgeRefusal({ log, witness, commands }: Facts, command: Command, { rel
     log.judge('refusal: a flaw is refused', name, !isTaken && command.exitCode !== 0, resultOf(command));
   }
   const mayGoOn =
-    /may have received the deployment|to follow it|overtaken|deploy again|rolling it back|is deployed/.test(
+    /may have received the deployment|to follow it|overtaken|deploy again|being rolled back|is deployed/.test(
       terminal.err,
     );
   if (mayGoOn) return;
@@ -223,7 +252,7 @@ function judgeKept({ log, witness, containers, commands }: Facts, command: Comma
   const [seen] = witness.by(command.name);
   if (seen === undefined) return;
   const later = [...witness.deployments.values()].filter(({ record }) => record.number > seen.record.number);
-  const isAnnounced = command.terminal.err.includes('rolling it back');
+  const isAnnounced = command.terminal.err.includes('being rolled back');
   const acts = [
     ...later.filter(
       ({ record }) => record.order !== undefined || (isAnnounced && record.origin === AUTOMATIC_ROLLBACK),

@@ -76,7 +76,7 @@ class Scenario {
     this.#worker = await this.#stage.start();
     if (this.#dice.chance(0.85)) await this.#repair();
     // Only a revision that has run for a while is one that the swarm goes back to by itself.
-    if (this.#style.goesBack) await this.#swarm.pass(SETTLE_MS);
+    if (this.#style.onFailure !== 'pause') await this.#swarm.pass(SETTLE_MS);
     for (let round = 0; round < rounds; round++) {
       for (let count = 0; count < ACTIONS; count++) {
         await this.#act();

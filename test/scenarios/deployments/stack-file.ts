@@ -35,7 +35,8 @@ export type Program =
 /** What stays the same in all files of a run. */
 export interface Style {
   readonly hasHealthChecks: boolean;
-  readonly goesBack: boolean;
+  /** The label that says what follows a failure. */
+  readonly onFailure: 'rollback' | 'pause' | 'no label';
   readonly isLarge: boolean;
   readonly retries: boolean;
   readonly failureAction: keyof typeof UpdateConfig_FailureAction;
@@ -71,11 +72,16 @@ export const FIRST_FILE: StackFile = {
 };
 
 export function chooseStyle(dice: Dice): Style {
+  const hasHealthChecks = dice.chance(0.5);
+  const hasLabel = dice.chance(0.3);
+  const isLarge = dice.chance(0.08);
+  const retries = dice.chance(0.5);
+  const otherwise = hasHealthChecks === retries ? 'pause' : 'no label';
   return {
-    hasHealthChecks: dice.chance(0.5),
-    goesBack: dice.chance(0.3),
-    isLarge: dice.chance(0.08),
-    retries: dice.chance(0.5),
+    hasHealthChecks,
+    onFailure: hasLabel ? 'rollback' : otherwise,
+    isLarge,
+    retries,
     failureAction: dice.pick(['PAUSE', 'PAUSE', 'CONTINUE', 'ROLLBACK']),
     order: dice.pick(['STOP_FIRST', 'START_FIRST']),
   };
@@ -144,7 +150,7 @@ function specOf(file: StackFile, style: Style, part: keyof typeof SOUND): Messag
     ...(part === 'db'
       ? { 'com.swarmkit.data': 'stay' }
       : { 'com.swarmkit.after': part === 'migrate' ? file.dbName : 'migrate' }),
-    ...(style.goesBack && { 'com.swarmkit.stack.on-failure': 'rollback' }),
+    ...(style.onFailure !== 'no label' && { 'com.swarmkit.stack.on-failure': style.onFailure }),
   };
   // The worker is written last, so a deployment that stopped at its flaw would have changed all the others.
   const flaw = part === 'worker' ? file.flaw : undefined;

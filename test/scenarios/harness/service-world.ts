@@ -16,7 +16,7 @@ import { SILENT_LOGGER, type Component, type FeatureLog, type Random } from '../
 import { LONE_LEADER_STATUS } from '../../../src/consensus/group/index.js';
 import { lastBackups } from '../../../src/features/backups/model/index.js';
 import { NodeLosses } from '../../../src/features/deployments/manager/index.js';
-import { DataServer } from '../../../src/features/data/manager/index.js';
+import { askForChanges, DataServer } from '../../../src/features/data/manager/index.js';
 import { firstNodeOf } from '../../../src/features/data/model/index.js';
 import { startGate } from '../../../src/features/start-order/manager/start-order.js';
 import { StopOrder } from '../../../src/features/stops/manager/stop-order.js';
@@ -160,6 +160,7 @@ export class ServiceWorld {
       ...base,
       automation,
       readBarrier: async () => undefined,
+      askForChanges: (questions, signal) => askForChanges(questions, { ...base, tunnels: tunnels.opener }, signal),
       lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
     });
     const features = this.features({ base, agents, data, tunnels });

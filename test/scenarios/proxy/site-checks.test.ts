@@ -129,6 +129,7 @@ async function begin(managers = 1) {
 }
 
 const WRONG = { env: 'MODE=wrong' };
+const PAUSES = { 'com.swarmkit.stack.on-failure': 'pause' };
 const ROLLS_BACK = { 'com.swarmkit.stack.on-failure': 'rollback' };
 const DOWN = { code: 'site-down', what: 'https://shop.test answers 500' };
 const ended = (code: number, text: string | RegExp) => ({ code, err: expect.stringMatching(text) });
@@ -170,7 +171,9 @@ describe('a deployment', () => {
     const { deploy, run, revisions, findings } = await begin();
     expect(await deploy()).toMatchObject(ended(0, 'shop_web:80 answers 200'));
     expect(await revisions()).toEqual(['good']);
-    expect(await deploy(WRONG)).toMatchObject(ended(1, /answers 500, but it worked before[^]*cannot log in[^]*--to 1/));
+    expect(await deploy({ ...WRONG, labels: PAUSES })).toMatchObject(
+      ended(1, /answers 500, but it worked before[^]*cannot log in[^]*--to 1/),
+    );
     expect(await revisions()).toEqual(['good', 'failed']);
     expect(await findings()).toMatchObject([{ ...DOWN, why: expect.stringContaining('shop by ann (revision 2)') }]);
     expect(await run('stack rollback shop --yes')).toMatchObject(ended(0, 'answers 200'));
@@ -195,12 +198,11 @@ describe('a deployment', () => {
     expect((await run('proxy status')).out).toContain('it answers 500');
   });
 
-  it('is rolled back by the label, although the routed service has not changed', async () => {
+  it('is rolled back, although the routed service has not changed', async () => {
     const { site, deploy, revisions, findings } = await begin();
-    const labels = { 'com.swarmkit.stack.on-failure': 'rollback' };
-    await deploy({ labels });
+    await deploy();
     await revisions();
-    expect(await deploy({ ...WRONG, labels })).toMatchObject(ended(1, 'rolling it back'));
+    expect(await deploy(WRONG)).toMatchObject(ended(1, 'is back on revision 1'));
     expect(await revisions()).toEqual(['good', 'failed', 'good']);
     expect(site.status()).toBe(200);
     expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringContaining('answers 500') }]);
@@ -231,7 +233,7 @@ describe('a deployment', () => {
       ended(0, 'warning: .* 503 with Retry-After'),
     );
     expect(await revisions()).toEqual(['good', 'good']);
-    expect(await deploy({ image: 'broken', labels: ROLLS_BACK })).toMatchObject(ended(1, 'rolling it back'));
+    expect(await deploy({ image: 'broken', labels: ROLLS_BACK })).toMatchObject(ended(1, 'is back on revision 2'));
     await revisions();
     expect(image()).toBe('closed');
   });

@@ -78,7 +78,9 @@ describe('a folder that is gone from its node', () => {
   const uploads = (read_only: boolean) =>
     ({ type: 'bind', source: './uploads', target: '/uploads', read_only }) as const;
   const file = (image: string, isReadOnly: boolean): ComposeFile => ({
-    services: { web: { image, volumes: [uploads(isReadOnly)] } },
+    services: {
+      web: { image, volumes: [uploads(isReadOnly)], deploy: { update_config: { failure_action: 'pause' } } },
+    },
     volumes: {},
   });
 

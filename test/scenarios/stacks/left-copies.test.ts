@@ -326,7 +326,7 @@ describe('a takeover', () => {
     expect(places()).toEqual(['w2']);
     await run(`service scale shop_kv=3 ${ACCEPTING}`);
     expect(places().sort()).toEqual(NODES);
-    await deploy(spread(1));
+    await run(`service scale shop_kv=1 ${ACCEPTING}`);
     expect(places()).toEqual(['w2']);
   });
 

@@ -52,7 +52,7 @@ function groupDeployment(swarm: ComposeSwarm, given: GroupFile = {}): string {
     restart: 'always',
     networks: Object.fromEntries(networks.map((name) => [name, null])),
     ...(hasCheck && { healthcheck: { test: ['CMD', 'joined'] } }),
-    deploy: { labels: { 'com.swarmkit.member-of': group } },
+    deploy: { labels: { 'com.swarmkit.member-of': group }, update_config: { failure_action: 'pause' } },
   };
   const file = {
     services: Object.fromEntries(names.map((name) => [name, member])),

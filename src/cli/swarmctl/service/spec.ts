@@ -20,6 +20,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../../api/index.js';
+import { withReplicaCount } from '../../../specs/scaling.js';
 import { UsageError } from '../usage-error.js';
 import { parseCount } from '../values/amounts.js';
 import { parseChoice } from '../values/choice.js';
@@ -86,7 +87,7 @@ export function withReplicas(name: string, spec: ServiceSpec, replicas: bigint):
   if (spec.mode.case !== 'replicated') {
     throw new UsageError(`service ${name}: only a replicated service can be scaled`);
   }
-  return { ...spec, mode: { case: 'replicated', value: { ...spec.mode.value, replicas } } };
+  return withReplicaCount(spec, replicas);
 }
 
 function annotationsOf(spec: ServiceSpec, flags: ServiceFlags): NonNullable<ServiceSpec['annotations']> {

@@ -8,12 +8,13 @@ import {
   type Service,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
+import { aftermathText } from '../../../client/text/aftermath.js';
 import { earlierDataLines } from '../../../client/text/earlier-data.js';
 import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
-import { lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
+import { isFinished, lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
 import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -24,6 +25,9 @@ import { DeploymentView } from './deployment-view.js';
 import { endingWithConflicts } from './ending-with-conflicts.js';
 import { portLines } from './port-lines.js';
 import { expiryLines } from './previews.js';
+
+/** Steps of services have their names as keys, which have no spaces. */
+const ROLLBACK_STEP = 'automatic rollback';
 
 interface FollowOptions {
   readonly printsRecord?: boolean;
@@ -42,7 +46,8 @@ export async function followStack(session: Session, following: Following, option
     );
     if (printsRecord)
       await session.print(renderJson(messageJson(DeploymentSchema, { ...deployment, stackStatus: undefined })));
-    if (deployment.state !== Deployment_State.SUCCEEDED) throw await failureOf(session, deployment, view);
+    if (deployment.state !== Deployment_State.SUCCEEDED)
+      throw await failureOf(session, deployment, view, following.deadlineMs);
   };
   await endingWithConflicts(session, deployment.stack, untilVerdict());
   const { stack, origin, revision, urls } = deployment;
@@ -84,7 +89,12 @@ async function servicesOf(session: Session, { stack }: Deployment): Promise<read
   return (await withRetries(session, () => session.control.listServices(request, session.call))).services;
 }
 
-async function failureOf(session: Session, deployment: Deployment, view: DeploymentView): Promise<Failure> {
+async function failureOf(
+  session: Session,
+  deployment: Deployment,
+  view: DeploymentView,
+  deadlineMs: number,
+): Promise<Failure> {
   const { stack, state, urls } = deployment;
   const reason = view.inUsersWords(deployment, deployment.reason);
   const follow = commandLine(argv`swarmctl stack follow ${stack}`);
@@ -94,23 +104,37 @@ async function failureOf(session: Session, deployment: Deployment, view: Deploym
   if (state === Deployment_State.OVERTAKEN)
     return new Failure(cause, { next: { text: 'to see what follows', command: follow } });
   const isByUrl = failedUrls(urls).length > 0;
-  const { failedTasks, goesBack } = await examineFailure(session, deployment);
+  session.report.explain({
+    interruption: 'stopped waiting; the swarm continues, and may roll the deployment back',
+    standing: [`the deployment has failed: ${cause}`],
+    next: { text: 'to follow it', command: follow },
+  });
+  const step = { key: ROLLBACK_STEP, label: 'rollback' };
+  const { failedTasks, aftermath } = await examineFailure(session, deployment, deadlineMs, () =>
+    session.report.step({ ...step, state: 'running', detail: 'going back to the version that served' }),
+  );
+  const rollback = aftermath.kind === 'rollback' ? aftermath.rollback : undefined;
+  const isBack = rollback?.state === Deployment_State.SUCCEEDED;
+  if (rollback !== undefined && isFinished(rollback))
+    await session.report.step({ ...step, state: isBack ? 'done' : 'failed' });
+  const outcome = aftermathText(stack, aftermath);
   const logs = failedTasks.map(({ service, lastLines, logError }) => ({
     of: view.nameOf(deployment, service),
     lines: logError === undefined ? lastLines : [...lastLines, `(cannot read the log: ${logError})`],
   }));
   const standing = [
-    ...standingLines(deployment, view, isByUrl),
+    ...(isBack ? [] : standingLines(rollback ?? deployment, view, isByUrl && rollback === undefined)),
     ...(isByUrl ? [CHECK_ADVICE] : []),
+    ...(outcome === undefined ? [] : [view.inUsersWords(deployment, outcome)]),
     ...earlierDataLines([deployment], deployment.wayBack, session.command),
   ];
   const whys = isByUrl ? [] : failedTasks.map(({ task }) => commandLine(argv`swarmctl task why ${task}`));
   await session.report.detail(...whys.map((command) => `more: ${command}`));
-  if (goesBack)
-    return new Failure(cause, { logs, standing, next: { text: 'the swarm is rolling it back', command: follow } });
+  if (rollback !== undefined && !isFinished(rollback))
+    return new Failure(cause, { logs, standing, next: { text: 'to follow it', command: follow } });
   const ofPath = lostPathOf(deployment, services);
   if (ofPath !== undefined) return new Failure(cause, { logs, standing, next: { text: ofPath } });
-  const back = wayBackCommand(deployment);
+  const back = rollback === undefined ? wayBackCommand(deployment) : undefined;
   const command = back === undefined ? whys[0] : commandLine(back);
   const text = 'correct it and deploy again';
   const next = command === undefined ? { text } : { text: `${text}; ${back ? 'to go back' : 'to see more'}`, command };

@@ -36,7 +36,7 @@ import { EngineFiles } from './mounted-files.js';
 import { EngineContainers } from './node-containers.js';
 import { checkNoInnerMounts, clearFiles, innerMountTrouble, transferFiles } from './transfer-files.js';
 import { classifyFiles } from './volume-content.js';
-import { fingerprintFiles, measureFiles } from './volume-files.js';
+import { fingerprintFiles, hasNewerFile, measureFiles } from './volume-files.js';
 import { EngineStamps } from './volume-stamps.js';
 
 /**
@@ -144,6 +144,12 @@ export class EngineVolumes implements LocalVolumes {
     const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
     const root = volume && (await directoryOf(this.engine, volume));
     return root === undefined ? undefined : fingerprintFiles(root, signal);
+  }
+
+  async hasChangedSince(name: string, sinceMs: number, signal: AbortSignal): Promise<boolean | undefined> {
+    const volume = await this.engine.find<EngineVolume>(volumePath(name), signal);
+    const root = volume && (await directoryOf(this.engine, volume));
+    return root === undefined ? undefined : hasNewerFile(root, sinceMs, signal);
   }
 
   // `create` and `remove` cannot be aborted, because the engine might still carry out the request after the clean-up.

@@ -117,6 +117,24 @@ export async function fingerprintFiles(root: string, signal: AbortSignal): Promi
   return hash.digest('hex');
 }
 
+/**
+ * Whether a file was written or added after that time; undefined if one cannot be listed. A new owner does not count,
+ * because many images run `chown -R` at every start. Nor does a lock file that has come and gone.
+ */
+export async function hasNewerFile(root: string, sinceMs: number, signal: AbortSignal): Promise<boolean | undefined> {
+  try {
+    for await (const { stats } of walkFiles(root, { isInUse: true }, signal)) {
+      // Programs can set `mtime` to any time, but not the other two.
+      const isNewer = stats.ctimeMs > sinceMs && Math.max(stats.mtimeMs, stats.birthtimeMs) > sinceMs;
+      if (stats.isFile() && isNewer) return true;
+    }
+  } catch (error) {
+    if (isSwarmError(error, Code.DATA_LOSS)) return undefined;
+    throw error;
+  }
+  return false;
+}
+
 function decoded(path: string): string {
   return Buffer.from(path, RAW).toString();
 }

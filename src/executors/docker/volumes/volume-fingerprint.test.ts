@@ -14,7 +14,7 @@ import { setTimeout } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 
 import { NEVER } from '../../../base/index.js';
-import { fingerprintFiles } from './volume-files.js';
+import { fingerprintFiles, hasNewerFile } from './volume-files.js';
 
 /** The times of files advance with the ticks of the kernel. */
 const TICK_MS = 20;
@@ -43,4 +43,27 @@ it.each<[string, (file: string) => unknown, boolean]>([
   use(`${root}/base/table`);
   expect((await fingerprintFiles(root, NEVER)) !== before).toBe(isChanged);
   expect(await fingerprintFiles(`${root}/gone`, NEVER)).toBeUndefined();
+});
+
+it.each<[string, (file: string) => unknown, boolean]>([
+  ['written', (file) => writeFileSync(file, 'new'), true],
+  ['joined by another', (file) => writeFileSync(`${file}2`, 'new'), true],
+  ['given another mode', (file) => chmodSync(file, 0o600), false],
+  [
+    'locked for a moment',
+    (file) => {
+      writeFileSync(`${file}.lock`, '');
+      rmSync(`${file}.lock`);
+    },
+    false,
+  ],
+])('tells whether a new version has left its mark if a file is %s', async (_, use, isNewer) => {
+  const root = mkdtempSync(`${tmpdir()}/newer-`);
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  writeFileSync(`${root}/table`, 'old');
+  await setTimeout(TICK_MS);
+  const sinceMs = Date.now();
+  await setTimeout(TICK_MS);
+  use(`${root}/table`);
+  expect(await hasNewerFile(root, sinceMs, NEVER)).toBe(isNewer);
 });

@@ -2,6 +2,7 @@ import { UNLESS_COMPLETED } from '../../../specs/completion.js';
 import { RESTART_LABEL } from '../../../specs/labels.js';
 import { DATA_LABEL } from '../../data/model/index.js';
 import { DEFAULTS_LABEL } from '../../labels/model/labels.js';
+import { PAUSE, STACK_ON_FAILURE_LABEL } from '../../stacks/model/index.js';
 import { AFTER_LABEL, AFTER_START_LABEL } from '../../start-order/model/index.js';
 import { CONTAINER_NAME_LABEL } from '../../tunnels/model/labels.js';
 import { hasComposeDefaults, managersRunSwarmd } from './defaults.js';
@@ -58,9 +59,15 @@ function labelsOf(namedService: NamedService, deployTarget: DeployTarget): Named
     [DATA_LABEL]: staysWithData(namedService, deployTarget) ? 'stay' : undefined,
     [RESTART_LABEL]: mayRunOnce(namedService, deployTarget) ? UNLESS_COMPLETED : undefined,
     [CONTAINER_NAME_LABEL]: nameWithoutAlias(namedService, deployTarget),
+    [STACK_ON_FAILURE_LABEL]: pausesStack(namedService, deployTarget) ? PAUSE : undefined,
     ...deploy?.labels,
     [AFTER_LABEL]: [...new Set([...needed, ...written])].join(',') || undefined,
   };
+}
+
+/** Whether the file asks for `failure_action: pause`. A spec cannot say that, because it is also its default. */
+function pausesStack({ service }: NamedService, deployTarget: DeployTarget): boolean {
+  return service.deploy?.update_config?.failure_action === PAUSE && managersRunSwarmd(deployTarget);
 }
 
 /**

@@ -113,6 +113,8 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
       return stamp(volume, action.value, context);
     case 'findChanges':
       return reportChanges(volume, context);
+    case 'changedSinceMs':
+      return report(context, { isChanged: await volumes.hasChangedSince(volume, action.value, signal) });
     case 'send':
       return sendVolume(volume, context).then(() => void context.sent.add(volume));
     case 'receive':

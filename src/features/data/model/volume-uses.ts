@@ -150,3 +150,10 @@ function hasFiles(tx: ReadTransaction, record: DataRecord): boolean {
   const tasks = tx.find('task', by.node(record.nodeId)).filter((task) => localVolumesOf(task).includes(record.volume));
   return byLastUse(tasks).length > 0;
 }
+
+/** Asks a node whether files in one of its volumes have changed after a time on its own clock. */
+export interface ChangeQuestion {
+  readonly volume: string;
+  readonly nodeId: string;
+  readonly sinceMs: number;
+}

@@ -1,7 +1,6 @@
 import {
   createdMs,
   DeployedService_State,
-  Deployment_Origin,
   isRunnable,
   msFromTimestamp,
   WatchActionKind,
@@ -20,7 +19,7 @@ import {
   failedTaskOf,
 } from '../../stacks/model/index.js';
 import { HiddenValues } from './hidden-values.js';
-import { readRecord, readDeployments, type ReadDeployment } from './records.js';
+import { readRecord, type ReadDeployment } from './records.js';
 
 /** The polling interval starts at the minimum, and grows by `POLL_MS_PER_MS` for each millisecond of waiting. */
 const POLL_MS_MIN = 100;
@@ -114,15 +113,14 @@ function timedOut({ services }: Deployment): SwarmError {
 }
 
 /**
- * Finds the tasks that made a deployment fail, with the ends of their logs. `goesBack` tells whether the swarm is
- * rolling the stack back automatically.
+ * Finds the tasks that made a deployment fail, with the ends of their logs.
+ * @param goesBack whether the swarm is rolling the stack back automatically.
  */
-export async function examineFailure(
+export async function failedTasksOf(
   connection: Connection,
-  { stack, services, number, urls, endedAt }: Deployment,
-): Promise<{ readonly failedTasks: readonly FailedTask[]; readonly goesBack: boolean }> {
-  const next = (await readDeployments(connection, stack)).find((one) => one.number > number && number > 0);
-  const goesBack = next?.origin === Deployment_Origin.AUTOMATIC_ROLLBACK;
+  { stack, services, urls, endedAt }: Deployment,
+  goesBack: boolean,
+): Promise<readonly FailedTask[]> {
   const failedTasks: FailedTask[] = [];
   const hidden = new HiddenValues(stack);
   for (const failed of services) {
@@ -142,7 +140,7 @@ export async function examineFailure(
     const lastLines = await hidden.lines(connection, log.lastLines);
     failedTasks.push({ service: failed.name, task, ...log, lastLines });
   }
-  return { failedTasks, goesBack };
+  return failedTasks;
 }
 
 function newestUntil(endMs: number, tasks: readonly Task[]): Task | undefined {

@@ -1,5 +1,6 @@
 /** What a client does with a stack: it plans, deploys, follows, rolls back and removes it. */
-export { examineFailure, followDeployment, followingRecord, type Following } from './follow.js';
+export { examineFailure, type Aftermath } from './automatic-rollback.js';
+export { followDeployment, followingRecord, type Following } from './follow.js';
 export type { KeptVolume } from './kept-volumes.js';
 export { emptyStack, planDeployment } from './plan-deployment.js';
 export type { PlannedDeployment } from './planned-deployment.js';

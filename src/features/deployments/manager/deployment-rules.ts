@@ -93,7 +93,7 @@ function failureFinding(deployment: Deployment, context: FindingsContext): Findi
   const parts = [first.own, ...covered];
   const event = parts.every((part) => part?.event !== undefined) ? first.own?.event : undefined;
   return {
-    ...describeFailure(deployment, { first, others, held, stuck }, context),
+    ...describeFailure(deployment, { first, others, held }, context),
     severity: parts.some((part) => part?.severity === 'critical') ? 'critical' : 'warning',
     covers: covered.map(({ id }) => id),
     ...(event !== undefined && { event }),
@@ -142,8 +142,6 @@ interface FailureDetails {
   readonly others: readonly Cause[];
   /** The findings about services that only wait for a failed service. */
   readonly held: readonly Finding[];
-  /** The finding that says why the stack cannot roll back automatically, if there is one. */
-  readonly stuck: Finding | undefined;
 }
 
 /**
@@ -156,7 +154,8 @@ function describeFailure(
   { tx, shortages, nowMs }: FindingsContext,
 ): Omit<Finding, 'severity'> {
   const { stack } = deployment;
-  const { first, others, held, stuck } = details;
+  const { first, others, held } = details;
+  const refusal = deployment.stackStatus?.services.find(({ failure }) => failure?.refusal)?.failure?.refusal;
   const { entry, service, own } = first;
   const task = tx.get('task', own?.taskId ?? '') ?? failedTaskOf(entry, tx.find('task', by.service(entry.serviceId)));
   const down = [...shortages].flatMap(([id, { downSinceMs }]) => {
@@ -179,7 +178,7 @@ function describeFailure(
     waiting.length > 0 && `${listWithVerb(waiting)} held back`,
     down.length === 0 && 'no service is down',
     whoDeployed(deployment),
-    stuck && `the stack cannot roll back automatically: ${stuck.why}`,
+    refusal !== undefined && `the stack cannot roll back automatically: ${refusal}`,
   ];
   const isOnlyDown = down.length === 1 && down[0] === entry.name;
   return {

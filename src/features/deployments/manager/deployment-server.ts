@@ -4,7 +4,6 @@ import {
   Deployments,
   encodedLength,
   StackServicesResponseSchema,
-  type DataLoss,
   type DeclaredStack,
   type DeploymentOrder,
   type DeployStackRequest,
@@ -19,12 +18,12 @@ import {
 import { Code, invalid, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
-import { checkLossesNamed } from '../../../specs/losses.js';
+import { checkLossesNamed, lossIds } from '../../../specs/losses.js';
 import { by, runReconciler, type Store } from '../../../store/index.js';
 import { planVerb } from '../../stops/manager/requests.js';
 import type { Verb } from '../../stops/model/verbs.js';
 import { basisOf } from './basis.js';
-import type { Rehearsal, Rehearse, StackAutomation } from './deps.js';
+import type { NodeQuestions, Rehearsal, Rehearse, StackAutomation } from './deps.js';
 import { StackRevisions } from './history/stacks.js';
 import { Intake, type IntakeResult } from './intake.js';
 import { planRollback } from './plan-rollback.js';
@@ -44,7 +43,10 @@ const STACK_BYTES_MAX = 64 * 2 ** 20;
 const ORDER_TEXT_MAX = 200;
 const ORDER_LIST_MAX = 20_000;
 
-export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pick<ControlContext, 'secretDrivers'> {
+export interface DeploymentDeps
+  extends NodeQuestions,
+    Omit<WatchDeps, 'pendingRequestIds'>,
+    Pick<ControlContext, 'secretDrivers'> {
   readonly store: Store & { save(): StoreSnapshot };
   readonly automation: StackAutomation;
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;
@@ -52,8 +54,6 @@ export interface DeploymentDeps extends Omit<WatchDeps, 'pendingRequestIds'>, Pi
    * Resolves once this manager is confirmed as the leader, and its store has every write that was acknowledged so far.
    */
   readonly readBarrier: (signal: AbortSignal) => Promise<unknown>;
-  /** Asks the nodes what the rollback of a stack would lose there. */
-  readonly lossesOnNodes?: (stack: string, toRevision: string, signal: AbortSignal) => Promise<readonly DataLoss[]>;
   /**
    * A hook that is called instead of `deploy` for a deployment that has passed its checks. It calls `deploy` itself, or
    * refuses the request. The adoption feature uses it to stop Compose's containers first.
@@ -83,7 +83,7 @@ export class DeploymentServer implements Component {
   /** The component that records single changes and revisions, and rolls failed deployments back. */
   get history(): Component {
     const { rollbackDeps, acts } = this.#deps.automation;
-    return new StackRevisions(rollbackDeps, acts);
+    return new StackRevisions({ ...this.#deps, ...rollbackDeps }, acts);
   }
 
   service(): BoundService {
@@ -160,9 +160,11 @@ export class DeploymentServer implements Component {
     if (answerAfterPlan !== undefined) return answerAfterPlan;
     const refusal = refusalOf(plan);
     if (refusal !== undefined) throw refusal;
-    checkLossesNamed(lossesOfPlan(plan), request.order?.lose ?? []);
+    const losses = lossesOfPlan(plan);
+    checkLossesNamed(losses, request.order?.lose ?? []);
+    const order = request.order && { ...request.order, lose: lossIds(losses) };
     // The basis ties the write to the state whose losses were checked.
-    const deploy = () => this.#intake.deploy({ ...request, basis: plan.basis }, signal);
+    const deploy = () => this.#intake.deploy({ ...request, order, basis: plan.basis }, signal);
     return around?.(request, deploy, signal) ?? deploy();
   }
 

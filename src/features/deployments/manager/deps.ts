@@ -1,4 +1,5 @@
 import type {
+  DataLoss,
   DeployedService,
   PlannedStep_Action,
   PlannedStep_Cause,
@@ -11,6 +12,7 @@ import type {
 import type { Automation, ChangeContext } from '../../../manager/control-api/index.js';
 import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
 import type { Acts, AutomationDeps } from '../../automation/manager/index.js';
+import type { ChangeQuestion } from '../../data/model/index.js';
 
 /** The kinds of objects that a stack declares by name. */
 export type NamedTable = 'service' | 'network' | 'secret' | 'config';
@@ -84,9 +86,20 @@ export type Rehearse = (
 ) => Promise<Rehearsal>;
 
 /** What a rollback of a stack needs in order to write a service as an ordinary update would. */
-export interface RollbackDeps extends Pick<AutomationDeps, 'random'> {
+export interface RollbackDeps extends Pick<AutomationDeps, 'random' | 'clock'> {
   /** Returns the spec with the additions that managers make to every spec before they store it. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
+}
+
+/** What a rollback asks the nodes. */
+export interface NodeQuestions {
+  /** Whether the files of volumes have changed. The result lacks the volumes of nodes that cannot tell. */
+  readonly askForChanges?: (
+    questions: readonly ChangeQuestion[],
+    signal: AbortSignal,
+  ) => Promise<ReadonlyMap<string, boolean>>;
+  /** What the rollback of a stack would lose there. */
+  readonly lossesOnNodes?: (stack: string, toRevision: string, signal: AbortSignal) => Promise<readonly DataLoss[]>;
 }
 
 /** The leader's code for automatic changes of services, with the parts that revisions and automatic rollbacks use. */

@@ -34,6 +34,7 @@ import { isStopped } from '../../../specs/stops.js';
 import { DirtyCheck, isOfCurrentVersion } from '../../../specs/task-dirty.js';
 import { hasClosedPort, isOverdue, PORT_CORRECTION_MS, waitOf } from '../../../specs/waits.js';
 import { digestOf } from './history/stack-deployments.js';
+import { oldVersionOf } from './old-version.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
@@ -66,13 +67,15 @@ export interface SwarmSnapshot {
 /** What `judgeService` needs to know about the deployment as a whole. */
 export interface DeploymentContext {
   readonly startedMs: number;
-  /** Whether a failed update rolls the whole stack back. */
+  /** Whether a label asks for rollbacks. Updates are then judged by their strictest deadlines. */
   readonly goesBack: boolean;
 }
 
 /** The tasks of a service, grouped by what they say about the deployment. */
 interface ClassifiedTasks {
   readonly all: readonly Task[];
+  /** The tasks that lack the deployed spec. */
+  readonly old: readonly Task[];
   /** The tasks that have the deployed spec and have not ended. */
   readonly current: readonly Task[];
   /**
@@ -122,6 +125,7 @@ export function judgeService(
   const counted = {
     ...entry,
     ...mostRestartedSlot(entry, replicasOf(service, tasks.ended)),
+    ...(hasDeployedSpec && oldVersionOf(entry, service, tasks.old)),
     summary: hasDeployedSpec ? summaryOf(progress, entry) : `old version ${progress.headline}`,
     wanted: desiredTasks(view),
     running,
@@ -196,7 +200,9 @@ function classifyTasks(
   const check = new DirtyCheck();
   // The deployed tasks are normally those that match the service's spec. If the service has rolled itself back, it has
   // the old spec again, so they are those that differ from it.
-  const deployed = all.filter((task) => check.isDirty(service, task, nodes.get(task.nodeId)) !== hasDeployedSpec);
+  const { deployed = [], old = [] } = Object.groupBy(all, (task) =>
+    check.isDirty(service, task, nodes.get(task.nodeId)) === hasDeployedSpec ? 'old' : 'deployed',
+  );
   const isWritten = hasDeployedSpec && change !== DeployedService_Change.UNCHANGED;
   const isNew = (task: Task): boolean =>
     createdMs(task) >= startedMs || (isWritten && isOfCurrentVersion(service, task));
@@ -211,6 +217,7 @@ function classifyTasks(
     replica.running !== undefined && isOnProbation(replica.running, replica, nowMs);
   return {
     all,
+    old,
     current: deployed.filter(isLive),
     ended,
     hasUnprovenMember: hasMemberCrashed && replicasOf(service, all).some(isUnproven),

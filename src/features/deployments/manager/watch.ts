@@ -26,7 +26,9 @@ import {
   type TableName,
   type WriteTransaction,
 } from '../../../store/index.js';
+import { storeLatest } from './history/deployment-records.js';
 import { markRevision } from './history/stack-revision.js';
+import { viewOf } from './history/stack-steps.js';
 import {
   allDeployments,
   isSingleRequest,
@@ -175,6 +177,7 @@ export class DeploymentWatch implements Reconciler {
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
     const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs()), this.deps.checkUrls);
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
+    if (judged.state === Deployment_State.FAILED) noteFailures(tx, judged, this.deps);
     if (judged.state === Deployment_State.SUCCEEDED && isSingleRequest(judged)) {
       const revision = revisionsOf(tx, judged.stack).find(({ number }) => number === judged.revision);
       if (revision?.hasRun === false && doOthersRun(tx, judged, this.deps.clock.nowMs()))
@@ -215,6 +218,15 @@ export class DeploymentWatch implements Reconciler {
       for (const { id } of orphans) batch.update((tx) => tx.remove('secret', id));
     });
   }
+}
+
+/**
+ * Notes the causes of a failed deployment in the stack's status, in the transaction that ends it. So a client that sees
+ * the failure also sees that the decision about a rollback is still open.
+ */
+function noteFailures(tx: WriteTransaction, { stack, number }: Deployment, { clock, random }: WatchDeps): void {
+  const { latest, isUpdated } = viewOf(tx, { stack, nowMs: clock.nowMs() });
+  if (latest.number === number && !isUpdated) storeLatest(tx, random, latest);
 }
 
 /**

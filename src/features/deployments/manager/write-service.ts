@@ -25,6 +25,7 @@ import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/inde
 import { asksForPlan, checkService, draftService, storeService } from '../../../manager/control-api/index.js';
 import { replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { hasEndedItself, replicasOf, type Replica } from '../../../specs/replicas.js';
+import { replicaCountOf, withRaisedCount } from '../../../specs/scaling.js';
 import { isStopped, resumed } from '../../../specs/stops.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
@@ -60,16 +61,28 @@ export function desiredServiceOf(
     const cause = `name conflicts with an existing object: service ${nameOf(found)} already exists, and is in no stack`;
     throw new SwarmError(Code.ALREADY_EXISTS, `${cause}: use another name, or add it to this stack with ${join}`);
   }
-  return { serviceId: old?.id ?? '', spec: permits?.signed(spec, old) ?? spec };
+  const scaled = old !== undefined && declaresSameCount(spec, old) ? withRaisedCount(spec, old) : spec;
+  return { serviceId: old?.id ?? '', spec: permits?.signed(scaled, old) ?? scaled };
 }
 
 /** Creates or updates a declared service. It also starts a stopped one, as `docker compose up` does. */
 export function writeService(tx: WriteTransaction, declared: ServiceSpec, writer: Writer): WriteResult {
   const result = writeSpec(tx, declared, writer);
-  const service = tx.get('service', result.entry?.serviceId ?? '');
-  if (service === undefined || !isStopped(service)) return result;
-  tx.update('service', resumed(service));
-  return { ...result, cause: PlannedStep_Cause.STARTS_AGAIN };
+  const written = tx.get('service', result.entry?.serviceId ?? '');
+  if (written === undefined) return result;
+  const isUnscaled = written.scaledFrom !== undefined && !declaresSameCount(declared, written);
+  const service = isUnscaled ? { ...written, scaledFrom: undefined } : written;
+  if (isStopped(service)) {
+    tx.update('service', resumed(service));
+    return { ...result, cause: PlannedStep_Cause.STARTS_AGAIN };
+  }
+  if (isUnscaled) tx.update('service', service);
+  return result;
+}
+
+/** Whether the file still has the replica count from which somebody has scaled the service. */
+function declaresSameCount(declared: ServiceSpec, { scaledFrom }: Service): boolean {
+  return replicaCountOf(declared) === scaledFrom;
 }
 
 /** Replaces a service's tasks by raising its `forceUpdate` counter, as `service restart` does. */

@@ -1,5 +1,6 @@
-import { hasEnded, isUpdating, UpdateStatus_UpdateState, type Service, type ServiceSpec } from '../../../api/index.js';
+import { hasEnded, isUpdating, type Service, type ServiceSpec } from '../../../api/index.js';
 import { isSwarmError, type Component, type Isolation, type Pace } from '../../../base/index.js';
+import { keepsPreviousSpec } from '../../../manager/control-api/index.js';
 import {
   by,
   runReconciler,
@@ -9,7 +10,6 @@ import {
   type TableName,
 } from '../../../store/index.js';
 import { Quiet, QUIET_MS, rememberedServices } from '../../stacks/model/index.js';
-import { keepingRollbackTarget } from '../../start-order/model/index.js';
 import { changedByItself, isHeld } from '../../automation/model/index.js';
 import type { Acts, AutomationDeps } from '../../automation/manager/acts.js';
 import { isEndedRun } from '../../jobs/manager/cron-requests.js';
@@ -114,7 +114,7 @@ class RolloutWork implements Reconciler {
         ...referencedIds(spec).map((payload) => this.#quiet.untilMs(payload, undefined)),
       );
       if (atMs > clock.monotonicMs()) return { atMs };
-      tx.update('service', renewed(tx, service, spec));
+      tx.update('service', renewed(tx, service, spec, clock.nowMs()));
       return { name: service.spec.annotations?.name ?? '' };
     });
     if ('atMs' in outcome) return outcome.atMs;
@@ -172,15 +172,14 @@ function isBusy(service: Service, due: ServiceSpec): boolean {
 /**
  * The service with new data. After an unfinished update, a rollback still leads to the spec from before that update.
  */
-function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec): Service {
-  const { UPDATING, PAUSED } = UpdateStatus_UpdateState;
-  const { updateStatus, previousSpec } = service;
+function renewed(tx: ReadTransaction, service: Service, spec: ServiceSpec, nowMs: number): Service {
   const cause = { kind: 'data', isExempt: false, reason: reasonOf(service, spec) } as const;
-  if (previousSpec !== undefined && (updateStatus?.state === UPDATING || updateStatus?.state === PAUSED)) {
-    return { ...changedByItself(service, spec, cause, 'kept'), previousSpec: asFallback(tx, previousSpec, spec) };
-  }
-  const changed = changedByItself(service, spec, cause, service.spec && asFallback(tx, service.spec, spec));
-  return keepingRollbackTarget(service, changed, () => tx.find('task', by.service(service.id)));
+  const keeps = keepsPreviousSpec(service, spec, () => tx.find('task', by.service(service.id)), nowMs);
+  const wayBack = keeps ? service.previousSpec : service.spec;
+  const previousSpec = wayBack && asFallback(tx, wayBack, spec);
+  return keeps
+    ? { ...changedByItself(service, spec, cause, 'kept'), previousSpec }
+    : changedByItself(service, spec, cause, previousSpec);
 }
 
 /** The reason for an automatic update. Its first words must not change: they are all that a stock manager keeps. */

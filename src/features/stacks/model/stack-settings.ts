@@ -9,10 +9,14 @@ const REVISIONS_DEFAULT = 10;
 
 const LABELS = [STACK_REVISIONS_LABEL, STACK_ON_FAILURE_LABEL, STACK_ROLLBACK_LABEL];
 
+/** The values of {@link STACK_ON_FAILURE_LABEL}. */
+const ROLLBACK = 'rollback';
+export const PAUSE = 'pause';
+
 export interface StackSettings {
   /** Number of revisions to keep. */
   readonly kept: number;
-  /** Whether a failed update rolls the whole stack back. */
+  /** Whether every failed update rolls its deployment back, also one that the docker command has made. */
   readonly goesBack: boolean;
 }
 
@@ -28,11 +32,16 @@ export function requestedStackSettings(spec: ServiceSpec | undefined): StackSett
     throw wrongLabel(first, labels[first] ?? '', 'the service belongs to no stack: docker stack deploy makes stacks');
   }
   const onFailure = labels[STACK_ON_FAILURE_LABEL];
-  if (onFailure !== undefined && onFailure !== 'rollback') {
-    throw wrongLabel(STACK_ON_FAILURE_LABEL, onFailure, 'must be rollback, or be left out');
+  if (onFailure !== undefined && onFailure !== ROLLBACK && onFailure !== PAUSE) {
+    throw wrongLabel(STACK_ON_FAILURE_LABEL, onFailure, 'must be rollback or pause, or be left out');
   }
   const kept = labels[STACK_REVISIONS_LABEL] ?? String(REVISIONS_DEFAULT);
-  return { kept: countOf(STACK_REVISIONS_LABEL, kept, 1, REVISIONS_MAX), goesBack: onFailure !== undefined };
+  return { kept: countOf(STACK_REVISIONS_LABEL, kept, 1, REVISIONS_MAX), goesBack: onFailure === ROLLBACK };
+}
+
+/** Whether a failed deployment that changes this service is left as it is. */
+export function pausesOnFailure({ spec }: Service): boolean {
+  return spec?.annotations?.labels[STACK_ON_FAILURE_LABEL] === PAUSE;
 }
 
 /** What the services of a stack request together; undefined if they request nothing. */

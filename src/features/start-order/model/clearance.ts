@@ -27,14 +27,6 @@ export function currentTasks(tasks: readonly Task[]): readonly Task[] {
   return wanted.length > 0 ? wanted : cleared.sort((a, b) => createdMs(a) - createdMs(b)).slice(-1);
 }
 
-/**
- * Keeps the earlier previous spec if the old spec still waits. A rollback never waits, so it must not lead to that one.
- */
-export function keepingRollbackTarget(old: Service, next: Service, tasksOf: () => readonly Task[]): Service {
-  if (isCleared(old, tasksOf)) return next;
-  return { ...next, previousSpec: old.previousSpec, previousSpecVersion: old.previousSpecVersion };
-}
-
 function wasCleared({ annotations, desiredState }: Task): boolean {
   // A stock leader starts a waiting task, and leaves its label.
   if (desiredState === TaskState.RUNNING || desiredState === TaskState.COMPLETE) return true;

@@ -116,8 +116,11 @@ export function currentRevision({ revisions, services }: ListedStack): StackRevi
  * The revision to roll back to: the one with this number, or without a number the last that ran before the current one.
  * @throws SwarmError if there is no such revision.
  */
-export function rollbackTarget({ name, services, revisions }: Stack, number: number | undefined): StackRevision {
+export function rollbackTarget(stack: Stack, wanted: number | undefined): StackRevision {
+  const { name, services, revisions, deployments } = stack;
   if (revisions.length === 0) throw noRevisions(name);
+  // A script that rolls back after a failed deployment must not go a second step back, behind the swarm's own.
+  const number = wanted ?? deployments.at(-1)?.wentBack?.revision;
   const target =
     number === undefined
       ? defaultTarget(revisions, services)

@@ -19,6 +19,7 @@ import { withDataOf, withDueData } from '../../../secret-versions/manager/index.
 import {
   isSingleRequest,
   isFinished,
+  pausesOnFailure,
   recoveryMs,
   runningMs,
   servicesIn,
@@ -52,6 +53,17 @@ export type Remedy =
   | { readonly kind: 'go-back'; readonly target: StackRevision; readonly plan: RollbackChanges };
 
 /**
+ * Whether a failure of the service rolls its deployment back without a label that asks for it. That is so for
+ * `swarmctl stack deploy`, unless it has changed a service with `failure_action: pause`. Single changes keep Docker's
+ * defaults.
+ */
+export function goesBackByDefault({ latest, services }: StackView, failed: TrackedService): boolean {
+  const changedWith = latest.stackStatus.services.filter(({ changedIn }) => changedIn === failed.changedIn);
+  const ids = new Set(changedWith.map(({ serviceId }) => serviceId));
+  return isDeployed(failed) && !services.some((service) => ids.has(service.id) && pausesOnFailure(service));
+}
+
+/**
  * Decides whether to roll back a failed update, together with the services that were changed with it, and to which
  * revision.
  */
@@ -71,9 +83,12 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
     services.length === names.size && services.every((each) => hasRolledItselfBack(each) && !isBroken(view, each));
   if (areAllRolledBack) {
     const isSteady = services.every((each) => runningMs(tx, each, nowMs) >= THRESHOLDS.revision.steadyMs);
-    return { kind: isSteady ? 'none' : 'wait' };
+    return { kind: isSteady || isDeployed(failed) ? 'none' : 'wait' };
   }
-  for (const target of rollbackCandidates(view.revisions)) {
+  const candidates = rollbackCandidates(view, failed);
+  // A first deployment has nothing to go back to, and its own failure says enough.
+  if (candidates.length === 0 && isDeployed(failed)) return { kind: 'none' };
+  for (const target of candidates) {
     const plan = rollbackLimitedTo(view, target, names, failed.changedBy === Deployment_Origin.NEW_DATA);
     // If the rollback changes a broken service, check only the changed services for earlier crashes. Another service,
     // which has rolled itself back already, may be crashing only because of the broken one.
@@ -83,20 +98,23 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
     // Skip a revision whose specs are known to crash. The stack's status may lack the crashes from a time when the
     // leader ran stock Docker. Every leader keeps the task history, so that is asked too.
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
-    if (isBroken(view, service) && !fixesCause) break;
+    const isAdded = isDeployed(failed) && plan.kept.includes(service);
+    if (isBroken(view, service) && !fixesCause && !isAdded) break;
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
 }
 
 /**
- * The good revisions, newest first. Those that a rollback has skipped are left out: after a rollback from 5 to 3, these
- * are 4 and 5.
+ * The revisions that have served, newest first. Those that a rollback has skipped are left out: after a rollback from 5
+ * to 3, these are 4 and 5. Single changes may be halves of a deployment, so for them a revision must have lasted.
  */
-function rollbackCandidates(revisions: readonly StackRevision[]): readonly StackRevision[] {
+function rollbackCandidates({ revisions, current }: StackView, failed: TrackedService): readonly StackRevision[] {
+  const hasServed = (revision: StackRevision): boolean =>
+    isDeployed(failed) ? revision.hasRun && revision !== current : revision.state === 'good';
   const isAbandoned = ({ number }: StackRevision): boolean =>
     revisions.some((later) => later.number > number && (later.from ?? Infinity) < number);
-  return revisions.filter((revision) => revision.state === 'good' && !isAbandoned(revision)).reverse();
+  return revisions.filter((revision) => hasServed(revision) && !isAbandoned(revision)).reverse();
 }
 
 /**
@@ -112,6 +130,7 @@ function rollbackLimitedTo(
   const { changed, created, kept } = rollbackChanges(target, services);
   const onlyData = (earlier: Service, now: Service): Service => ({
     ...earlier,
+    scaledFrom: now.scaledFrom,
     spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec),
   });
   return {
@@ -152,6 +171,10 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
   return isGood ? 'good' : 'ran';
+}
+
+function isDeployed({ changedBy }: TrackedService): boolean {
+  return changedBy === Deployment_Origin.DEPLOY;
 }
 
 function isRollback(origin: Deployment_Origin): boolean {

@@ -43,7 +43,11 @@ it.each([
 
     const prepare = (spec: ServiceSpec): ServiceSpec => spec;
     await store.update((tx) => {
-      writeRollback(tx, { stack: 'shop', target, reason: 'an update failed' }, { random, prepare });
+      writeRollback(
+        tx,
+        { stack: 'shop', target, reason: 'an update failed' },
+        { clock: new SimClock(), random, prepare },
+      );
     });
     const { task } = specOf('web:3');
     const spec = { ...read!.spec!, task };

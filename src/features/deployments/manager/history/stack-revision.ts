@@ -19,6 +19,7 @@ import {
 import { newId, type Random } from '../../../../base/index.js';
 import { unpinned } from '../../../../specs/data-pin.js';
 import { withoutKeptMounts } from '../../../../specs/kept-mounts.js';
+import { unscaled } from '../../../../specs/scaling.js';
 import { declareKind, type WriteTransaction } from '../../../../store/index.js';
 import { withoutEarlierImage } from '../../../data/model/index.js';
 import { recordFolders } from '../../../folders/model/records.js';
@@ -69,12 +70,12 @@ const LABELS_LEFT_OUT = Object.fromEntries(
 );
 
 /**
- * The service as a revision stores it: its id, its update status, and its spec without what the swarm has added.
- * Registry credentials are left out too, because they expire and are confidential.
+ * The service as a revision stores it: its id, its update status, its declared replica count, and its spec without what
+ * the swarm has added. Registry credentials are left out too, because they expire and are confidential.
  */
 export function asInRevision(tx: Names, service: Service): Service {
   return {
-    ...create(ServiceSchema, { id: service.id }),
+    ...create(ServiceSchema, { id: service.id, scaledFrom: service.scaledFrom }),
     spec: withCurrentNames(tx, revisionSpec(service)),
     ...(service.updateStatus === undefined ? {} : { updateStatus: service.updateStatus }),
   };
@@ -95,7 +96,15 @@ function withoutCredentials(spec: ServiceSpec): ServiceSpec {
 
 /** Whether the stack is currently as in the revision. */
 export function matchesServices(revision: StackRevision, services: readonly Service[]): boolean {
-  const recorded = servicesIn(revision);
+  return areSameServices(servicesIn(revision), services);
+}
+
+/** The same, but it does not count that somebody has scaled services, then or now. */
+export function matchesVersion(revision: StackRevision, services: readonly Service[]): boolean {
+  return areSameServices(servicesIn(revision).map(unscaled), services.map(unscaled));
+}
+
+function areSameServices(recorded: readonly Service[], services: readonly Service[]): boolean {
   if (recorded.length !== services.length) return false;
   const now = new Map(services.map((service) => [nameOf(service), service]));
   return recorded.every((service) => {

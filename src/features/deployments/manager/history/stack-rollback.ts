@@ -12,7 +12,13 @@ import {
   type ServiceSpec,
 } from '../../../../api/index.js';
 import { argv, Code, commandLine, errorText, newId, SwarmError } from '../../../../base/index.js';
-import { storeService, type ServiceDraft } from '../../../../manager/control-api/index.js';
+import {
+  keepsPreviousSpec,
+  storeService,
+  withPreviousSpecOf,
+  type ServiceDraft,
+} from '../../../../manager/control-api/index.js';
+import { replicaCountOf, withRaisedCount } from '../../../../specs/scaling.js';
 import { by, isTooLarge, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { looksRenamed, DATA_KIND, dataRecordIn, servedFiles, withKeptVolumes } from '../../../data/model/index.js';
 import { REQUEST_LABELS } from '../../../labels/manager/index.js';
@@ -25,7 +31,6 @@ import {
   servicesOfStack,
   type StackRevision,
 } from '../../../stacks/model/index.js';
-import { keepingRollbackTarget } from '../../../start-order/model/index.js';
 import { changedByItself } from '../../../automation/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { restoresFailedVersion } from '../way-back.js';
@@ -33,6 +38,7 @@ import { checkRollback, volumeFactsIn } from './rollback-checks.js';
 import { causeFor, withCause } from './start-order.js';
 import {
   matchesServices,
+  matchesVersion,
   isSameService,
   markRevision,
   recordRevision,
@@ -47,20 +53,32 @@ export function rollbackChanges(revision: StackRevision, services: readonly Serv
   return {
     changed: wanted.flatMap((service) => {
       const current = now.get(nameOf(service));
-      return current === undefined || isSameService(service, current) ? [] : [{ earlier: service, now: current }];
+      if (current === undefined) return [];
+      const earlier = withCountOf(current, service);
+      return isSameService(earlier, current) ? [] : [{ earlier, now: current }];
     }),
     created: wanted.filter((service) => !now.has(nameOf(service))),
     kept: services.filter((service) => !names.has(nameOf(service))),
   };
 }
 
-/** The revision to which a stack is rolled back by default: the newest one that ran before the current one. */
+/** A service of a revision, with the replica count to which somebody has raised it since. */
+function withCountOf(now: Service, earlier: Service): Service {
+  const spec = earlier.spec && withRaisedCount(earlier.spec, now);
+  if (spec === earlier.spec) return earlier;
+  return { ...earlier, spec, scaledFrom: earlier.scaledFrom ?? replicaCountOf(earlier.spec) };
+}
+
+/**
+ * The revision to which a stack is rolled back by default: the newest one that ran before the current one, and that
+ * differs from it by more than scaling.
+ */
 export function defaultTarget(
   revisions: readonly StackRevision[],
   services: readonly Service[],
 ): StackRevision | undefined {
-  const newest = revisions.at(-1);
-  let before = newest === undefined || !matchesServices(newest, services) ? Infinity : newest.number;
+  const newest = beforeScaling(revisions, services);
+  let before = newest?.number ?? Infinity;
   // If the current revision came from a rollback, search before that rollback's target: after 5 to 3, the next leads to
   // 2.
   for (let at = newest; at !== undefined && at.number === before && at.from !== undefined; ) {
@@ -69,8 +87,14 @@ export function defaultTarget(
     at = revisions.find(({ number }) => number === from);
   }
   return revisions.findLast(
-    (revision) => revision.number < before && revision.hasRun && !matchesServices(revision, services),
+    (revision) => revision.number < before && revision.hasRun && !matchesVersion(revision, services),
   );
+}
+
+/** The revision with which the stack got its current version. Later ones only scale it. */
+function beforeScaling(revisions: readonly StackRevision[], services: readonly Service[]): StackRevision | undefined {
+  const since = revisions.slice(revisions.findLastIndex((revision) => !matchesVersion(revision, services)) + 1);
+  return since.findLast(({ from }) => from !== undefined) ?? since[0];
 }
 
 /**
@@ -228,8 +252,14 @@ function draftUpdate(
   const old = before?.id === now.id ? before : now;
   const cause = causeFor(tx, old, spec, wanted);
   const next = changedByItself(old, spec, cause, old.spec && asFallback(tx, old.spec, spec));
-  const restored = keepingRollbackTarget(old, next, () => tx.find('task', by.service(old.id)));
-  return { before: now, after: { ...restored, meta: now.meta }, spec, isRollback: true };
+  const keeps = keepsPreviousSpec(old, spec, () => tx.find('task', by.service(old.id)), deps.clock.nowMs());
+  const restored = keeps ? withPreviousSpecOf(old, next) : next;
+  return {
+    before: now,
+    after: { ...restored, meta: now.meta, scaledFrom: earlier.scaledFrom },
+    spec,
+    isRollback: true,
+  };
 }
 
 /** Prepares the creation of a service that was removed after the revision. */

@@ -1,4 +1,14 @@
-import { create, Deployment_Origin, hasFailed, nameOf, taskReason, WentBackSchema } from '../../../../api/index.js';
+import {
+  create,
+  Deployment_Origin,
+  hasFailed,
+  isJob,
+  nameOf,
+  taskReason,
+  WentBackSchema,
+  type Deployment,
+  type TrackedService,
+} from '../../../../api/index.js';
 import { failedWait } from '../../../../specs/waits.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { deploymentsOf, revisionsOf, servicesOfStack, type StackSettings } from '../../../stacks/model/index.js';
@@ -8,9 +18,10 @@ import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { withoutLosses } from './lossless-rollback.js';
 import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
-import { isOnlyData, markFor, remedyFor, type StackView } from './rollback-decisions.js';
+import { goesBackByDefault, isOnlyData, markFor, remedyFor, type StackView } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { keepsMigration, whyUnsafe, type IntendedRollback, type NodeAnswers } from './unsafe-rollback.js';
 
 /**
  * The inputs for one run of the reconciler (`stacks.ts`) over one stack. The exported functions below are its steps.
@@ -46,7 +57,9 @@ export function recordUpdates(
   pass: StackPass,
 ): { readonly failed: readonly string[]; readonly isUpdated: boolean } {
   const view = viewOf(tx, pass);
-  const latest = pass.settings.goesBack ? view.latest : withFailuresHandled(view.latest, hasUnhandledFailure);
+  const isLeftAsItIs = (one: TrackedService): boolean =>
+    hasUnhandledFailure(one) && !pass.settings.goesBack && !goesBackByDefault(view, one);
+  const latest = withFailuresHandled(view.latest, isLeftAsItIs);
   storeLatest(tx, pass.deps.random, latest);
   if (view.current !== undefined && markFor(view) === 'failed') markRevision(tx, view.current, 'failed');
   return {
@@ -109,15 +122,29 @@ export function judgeRevision(tx: WriteTransaction, pass: StackPass): boolean {
   return true;
 }
 
+/** The rollback that the failed update of the service `name` calls for, as far as the store tells. */
+export function intendedRollback(tx: ReadTransaction, pass: StackPass, name: string): IntendedRollback | undefined {
+  const view = viewOf(tx, pass);
+  const failed = unhandledFailureOf(view, name);
+  const remedy = failed && remedyFor(view, failed);
+  if (failed === undefined || remedy?.kind !== 'go-back') return undefined;
+  return { ...remedy, tx, failed: deploymentThatChanged(view, failed) };
+}
+
 /**
  * Decides what to do about the failed update of the service `name`, and rolls its deployment back if that is the
  * decision. Returns the number of the restored revision, or undefined if nothing was rolled back.
  * @throws RollbackRefused if a rollback is needed but impossible.
  */
-export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name: string): number | undefined {
+export function rollBackFailedUpdate(
+  tx: WriteTransaction,
+  pass: StackPass,
+  name: string,
+  answers: NodeAnswers,
+): number | undefined {
   const { stack, deps, nowMs } = pass;
   const view = viewOf(tx, pass);
-  const failed = view.latest.stackStatus.services.find((one) => one.name === name && hasUnhandledFailure(one));
+  const failed = unhandledFailureOf(view, name);
   // Do nothing if a service has been updated since the quiet time ended: a user may be correcting the failure.
   if (failed === undefined || view.isUpdated) return undefined;
   const remedy = remedyFor(view, failed);
@@ -133,6 +160,18 @@ export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name
   }
   const { target } = remedy;
   const plan = withoutLosses(tx, stack, remedy.plan);
+  const intended = { tx, failed: deploymentThatChanged(view, failed), target, plan };
+  const unsafe = whyUnsafe(intended, answers);
+  if (unsafe !== undefined) throw new RollbackRefused(unsafe);
+  const wentBack = {
+    revision: target.number,
+    atMs: nowMs,
+    isData: isOnlyData(tx, plan),
+    keepsMigration: keepsMigration(intended),
+    addedServices: plan.kept
+      .filter((kept) => !isJob(kept) && intended.failed.services.some(({ serviceId }) => serviceId === kept.id))
+      .map(nameOf),
+  };
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
   const switches = writeRollback(tx, { stack, target, reason, failure: plan }, deps);
   const services = servicesOfStack(tx, stack);
@@ -141,7 +180,7 @@ export function rollBackFailedUpdate(tx: WriteTransaction, pass: StackPass, name
   storeLatest(tx, deps.random, {
     ...withServiceUpdates(tx, opened, { services, nowMs, isSingleRequest: true }),
     ...undoTarget(tx, stack, services, nowMs),
-    wentBack: create(WentBackSchema, { revision: target.number, why, atMs: nowMs, isData: isOnlyData(tx, plan) }),
+    wentBack: create(WentBackSchema, { ...wentBack, why }),
   });
   return target.number;
 }
@@ -153,6 +192,14 @@ export function recordRefusal(tx: WriteTransaction, { stack, deps }: StackPass, 
     deps.random,
     withFailuresHandled(latestOf(tx, stack), (one) => hasUnhandledFailure(one) && one.name === name, why),
   );
+}
+
+function unhandledFailureOf({ latest }: StackView, name: string): TrackedService | undefined {
+  return latest.stackStatus.services.find((one) => one.name === name && hasUnhandledFailure(one));
+}
+
+function deploymentThatChanged({ tx, latest }: StackView, { changedIn }: TrackedService): Deployment {
+  return deploymentsOf(tx, latest.stack).find(({ number }) => number === changedIn) ?? latest;
 }
 
 function whyFailed({ tx, services, latest }: StackView, name: string): string {

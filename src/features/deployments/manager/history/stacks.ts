@@ -33,9 +33,10 @@ import {
 } from '../../../stacks/model/index.js';
 import type { Acts, AutomationDeps } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
-import type { RollbackDeps } from '../deps.js';
+import type { NodeQuestions, RollbackDeps } from '../deps.js';
 import { RollbackRefused } from './stack-rollback.js';
 import {
+  intendedRollback,
   recordRefusal,
   judgeRevision,
   recordUpdates,
@@ -43,6 +44,7 @@ import {
   rollBackFailedUpdate,
   type StackPass,
 } from './stack-steps.js';
+import { questionsAbout, type NodeAnswers } from './unsafe-rollback.js';
 
 /**
  * The polling interval for a stack whose current revision is not marked as `good` yet. A revision gets that mark when
@@ -58,15 +60,17 @@ const POLL_MS_MAX = MINUTE_MS;
  */
 const CRASH_POLL_MS = SECOND_MS;
 
+type HistoryDeps = AutomationDeps & RollbackDeps & NodeQuestions;
+
 /** Records revisions of stacks, marks those that have run steadily as `good`, and rolls failed deployments back. */
 export class StackRevisions implements Component {
   constructor(
-    private readonly deps: AutomationDeps & RollbackDeps,
+    private readonly deps: HistoryDeps,
     private readonly acts: Acts,
   ) {}
 
   run(signal: AbortSignal): Promise<void> {
-    return runReconciler((tx) => new StackReconciler(this.deps, this.acts, tx), this.deps, signal);
+    return runReconciler((tx) => new StackReconciler(this.deps, this.acts, tx, signal), this.deps, signal);
   }
 }
 
@@ -79,9 +83,10 @@ class StackReconciler implements Reconciler {
   readonly #quiet: Quiet;
 
   constructor(
-    private readonly deps: AutomationDeps & RollbackDeps,
+    private readonly deps: HistoryDeps,
     private readonly acts: Acts,
     tx: ReadTransaction,
+    private readonly signal: AbortSignal,
   ) {
     this.#quiet = new Quiet(deps.clock.monotonicMs(), QUIET_MS.deployment);
     for (const { spec } of tx.find('service', by.all()))
@@ -196,10 +201,25 @@ class StackReconciler implements Reconciler {
     return isGone || revisions.length === 0 ? undefined : Infinity;
   }
 
+  async #askNodes(pass: StackPass, name: string): Promise<NodeAnswers> {
+    const { store, askForChanges, lossesOnNodes } = this.deps;
+    const asked = store.view((tx) => {
+      const rollback = intendedRollback(tx, pass, name);
+      return rollback && { revision: String(rollback.target.number), questions: questionsAbout(rollback) };
+    });
+    if (asked === undefined) return { changed: new Map(), losses: [] };
+    const [changed = new Map(), losses = []] = await Promise.all([
+      askForChanges?.(asked.questions, this.signal),
+      lossesOnNodes?.(pass.stack, asked.revision, this.signal),
+    ]);
+    return { changed, losses };
+  }
+
   async #handleFailedUpdate(pass: StackPass, name: string): Promise<boolean> {
     const { store, log } = this.deps;
     try {
-      const revision = await store.update((tx) => rollBackFailedUpdate(tx, pass, name));
+      const answers = await this.#askNodes(pass, name);
+      const revision = await store.update((tx) => rollBackFailedUpdate(tx, pass, name, answers));
       if (revision !== undefined) this.acts.done('stack-rollback', { stack: pass.stack, revision });
       return revision !== undefined;
     } catch (error) {

@@ -1,0 +1,191 @@
+// When an automatic rollback would start the old version on data that it may not understand.
+import {
+  containerOfSpec,
+  createdMs,
+  hasFailed,
+  isComplete,
+  isJob,
+  minuteText,
+  nameOf,
+  stackOf,
+  statusMs,
+  TaskState,
+  taskState,
+  type DataLoss,
+  type DeployedService,
+  type Deployment,
+  type Service,
+  type Task,
+} from '../../../../api/index.js';
+import { unnamedLosses } from '../../../../specs/losses.js';
+import { isLive } from '../../../../specs/replicas.js';
+import { isOfCurrentVersion, sameProgram } from '../../../../specs/task-dirty.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { lastBackups } from '../../../backups/model/backup-records.js';
+import {
+  dataOfTask,
+  localVolumesOf,
+  mountsOfVolume,
+  servedFiles,
+  sharesData,
+  type ChangeQuestion,
+} from '../../../data/model/index.js';
+import { servicesIn, servicesOfStack, taskDigest, type StackRevision } from '../../../stacks/model/index.js';
+import { upstreamOf } from '../../../start-order/model/index.js';
+import type { RollbackChanges } from './stack-revision.js';
+
+/** A rollback that the swarm considers for a failed deployment. */
+export interface IntendedRollback {
+  readonly tx: ReadTransaction;
+  readonly failed: Deployment;
+  readonly target: StackRevision;
+  readonly plan: RollbackChanges;
+}
+
+/** By volume: whether its files have changed. A volume is missing if its node could not tell. */
+type ChangedFiles = ReadonlyMap<string, boolean>;
+
+/** What only the nodes know about a rollback. */
+export interface NodeAnswers {
+  readonly changed: ChangedFiles;
+  /** Such as a setting that a service has changed since, and that the rollback would replace. */
+  readonly losses: readonly DataLoss[];
+}
+
+/** A service whose program the rollback changes. */
+interface Restored {
+  readonly earlier: Service;
+  readonly now: Service;
+  readonly tasks: readonly Task[];
+  readonly entry: DeployedService | undefined;
+}
+
+/** What nodes must be asked before {@link whyUnsafe} can allow the rollback. */
+export function questionsAbout(rollback: IntendedRollback): readonly ChangeQuestion[] {
+  return restoredBy(rollback).flatMap((restored) => volumesOfNewImage(rollback.tx, restored));
+}
+
+/** Why the old version must not come back by itself; undefined if it may. */
+export function whyUnsafe(rollback: IntendedRollback, { changed, losses }: NodeAnswers): string | undefined {
+  const { tx, failed } = rollback;
+  const [loss] = unnamedLosses(losses, []);
+  if (loss !== undefined) return `only a user can accept a loss: ${loss.text}`;
+  for (const restored of restoredBy(rollback)) {
+    const why =
+      whyMeant(failed, restored) ?? whyUnfitForSchema(rollback, restored) ?? whyUnfitForFiles(tx, restored, changed);
+    if (why !== undefined) return [why, ...backupNotes(tx, failed.stack)].join('; ');
+  }
+  return undefined;
+}
+
+/** Whether a job that a restored service waits for has completed with a new program. A rollback does not undo that. */
+export function keepsMigration(rollback: IntendedRollback): boolean {
+  return restoredBy(rollback).some(({ now }) => migrationRunsBefore(rollback, now).some(isComplete));
+}
+
+function restoredBy({ tx, failed, plan }: IntendedRollback): readonly Restored[] {
+  return plan.changed
+    .filter(({ earlier, now }) => !sameProgram(earlier.spec?.task, now.spec?.task))
+    .map(({ earlier, now }) => ({
+      earlier,
+      now,
+      tasks: tx.find('task', by.service(now.id)),
+      entry: failed.services.find(({ serviceId }) => serviceId === now.id),
+    }));
+}
+
+/** The upgrade of a database lets its new server fail on purpose, until the dump is restored. */
+function whyMeant({ order }: Deployment, { earlier, now }: Restored): string | undefined {
+  const [accepted] = order?.lose ?? [];
+  const isDatabase = [earlier, now].some(({ spec }) => servedFiles(spec) !== undefined);
+  if (accepted === undefined || !isDatabase) return undefined;
+  return `the deployment has changed the database ${nameOf(now)}, and accepted the loss ${accepted}`;
+}
+
+/** The old version keeps running during a migration, which tests it on the new schema. It must have passed that test. */
+function whyUnfitForSchema(rollback: IntendedRollback, { earlier, now, tasks, entry }: Restored): string | undefined {
+  const [run] = migrationRunsBefore(rollback, now);
+  if (run === undefined || entry?.wanted === 0) return undefined;
+  const oldDigest = taskDigest(earlier.spec?.task);
+  const since = `since the migration ${run.serviceAnnotations?.name}`;
+  const hasCrashed = (task: Task): boolean =>
+    hasFailed(task) && taskDigest(task.spec) === oldDigest && statusMs(task) >= statusMs(run);
+  if (tasks.some(hasCrashed)) return `the old version of ${nameOf(now)} has crashed ${since}`;
+  return entry?.oldDigest === oldDigest ? undefined : `the old version of ${nameOf(now)} has not run ${since}`;
+}
+
+/** The started tasks of the jobs that the service waits for, if the target revision has another program for them. */
+function migrationRunsBefore({ tx, target }: IntendedRollback, service: Service): readonly Task[] {
+  const jobs = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]).flatMap((upstream) =>
+    upstream.service !== undefined && isJob(upstream.service) ? [upstream.service] : [],
+  );
+  const isNew = (job: Service): boolean =>
+    !servicesIn(target).some((old) => nameOf(old) === nameOf(job) && sameProgram(old.spec?.task, job.spec?.task));
+  return jobs
+    .filter(isNew)
+    .flatMap((job) => tx.find('task', by.service(job.id)).filter((task) => isOfCurrentVersion(job, task)))
+    .filter(mayHaveRun)
+    .sort((a, b) => createdMs(a) - createdMs(b));
+}
+
+function whyUnfitForFiles(tx: ReadTransaction, restored: Restored, changed: ChangedFiles): string | undefined {
+  const image = `the new image of ${nameOf(restored.now)}`;
+  for (const { volume } of volumesOfNewImage(tx, restored)) {
+    if (changed.get(volume) === true) return `${image} has changed files in volume ${volume}`;
+    if (!changed.has(volume)) return `${image} may have changed files in volume ${volume}: its node cannot tell`;
+  }
+  // Nodes are asked only about volumes.
+  const served = servedFiles(restored.now.spec);
+  const hasOpenedPath = served?.isVolume === false && tasksOfNewImage(restored).length > 0;
+  return hasOpenedPath ? `${image} may have changed the database in ${served.source}` : undefined;
+}
+
+/** The volumes that the new image has had to itself, so that it may have converted their files. */
+function volumesOfNewImage(tx: ReadTransaction, restored: Restored): readonly ChangeQuestion[] {
+  const { now, tasks, entry } = restored;
+  const isShared = (volume: string): boolean =>
+    sharesData(now.spec?.annotations) || isSharedByReplicas(tasks, volume) || isUsedByOthers(tx, now, volume);
+  const records = new Set(tasksOfNewImage(restored).flatMap((task) => dataOfTask(tx, task)));
+  return [...records]
+    .filter(({ volume }) => mountsOfVolume(now, volume).length > 0 && !isShared(volume))
+    .map(({ volume, nodeId }) => ({ volume, nodeId, sinceMs: entry?.oldStoppedMs ?? 0 }));
+}
+
+function tasksOfNewImage({ earlier, now, tasks }: Restored): readonly Task[] {
+  const image = containerOfSpec(now.spec?.task)?.image;
+  if (image === containerOfSpec(earlier.spec?.task)?.image) return [];
+  return tasks.filter((task) => containerOfSpec(task.spec)?.image === image && mayHaveRun(task));
+}
+
+/** Old and new tasks have then had the files at the same time. */
+function isSharedByReplicas(tasks: readonly Task[], volume: string): boolean {
+  const users = tasks.filter((task) => isLive(task) && localVolumesOf(task).includes(volume));
+  return new Set(users.map(({ slot }) => slot)).size > 1;
+}
+
+/** Backup jobs and other short users do not count. */
+function isUsedByOthers(tx: ReadTransaction, service: Service, volume: string): boolean {
+  const isWriter = (task: Task): boolean =>
+    task.jobIteration === undefined && isLive(task) && localVolumesOf(task).includes(volume);
+  if (servedFiles(service.spec) !== undefined) return false;
+  return servicesOfStack(tx, stackOf(service.spec) ?? '').some(
+    ({ id }) => id !== service.id && tx.find('task', by.service(id)).some(isWriter),
+  );
+}
+
+/** A task that was stopped while it was held back has no container. */
+function mayHaveRun(task: Task): boolean {
+  const state = taskState(task);
+  if (state === TaskState.SHUTDOWN) return task.status?.runtimeStatus.case === 'container';
+  return state >= TaskState.STARTING && state !== TaskState.REJECTED;
+}
+
+/** Going back by hand may need the backups of the stack's volumes. */
+function backupNotes(tx: ReadTransaction, stack: string): readonly string[] {
+  const tasks = servicesOfStack(tx, stack).flatMap(({ id }) => tx.find('task', by.service(id)));
+  const volumes = new Set(tasks.flatMap((task) => dataOfTask(tx, task)).map(({ volume }) => volume));
+  if (volumes.size === 0) return [];
+  const lastBackupOf = lastBackups(tx);
+  const times = [...volumes].flatMap((volume) => lastBackupOf(volume)?.succeededMs ?? []);
+  return [times.length === 0 ? 'there is no backup' : `the last backup is from ${minuteText(Math.min(...times))}`];
+}
