@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { Deployment_Origin, DeployedService_Change } from '../../../src/api/index.js';
-import { deploymentsOf, revisionsOf } from '../../../src/features/stacks/model/index.js';
+import { deploymentsOf, sortedRevisions } from '../../../src/features/stacks/model/index.js';
 import { PRESENT, type Program } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
 import { earlierProgram } from '../releases/earlier-program.js';
@@ -45,7 +45,9 @@ async function shop(program: Program) {
 
 it('continues the history of a stack from the previous release', async () => {
   const { cluster, lead, update, entries, images } = await shop(earlierProgram());
-  const revisions = () => cluster.view((tx) => revisionsOf(tx, 'shop').map(({ resource }) => resource.id));
+  // That release's store has no index by stack.
+  const revisions = () =>
+    cluster.view((tx) => sortedRevisions(tx.find('resource', by.all()), 'shop').map(({ resource }) => resource.id));
   const before = revisions();
   await lead(PRESENT);
   expect(revisions()).toEqual(before);
