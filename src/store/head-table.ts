@@ -1,6 +1,7 @@
 import type { By } from './by.js';
 import type { TableIndexes } from './indexes.js';
-import { Table, type StoredObject } from './table.js';
+import { isWorthPatching, patched } from './patched-list.js';
+import { difference, Table, type StoredObject } from './table.js';
 
 /**
  * Maximum number of staged objects that wait to be indexed. The limit keeps a search after a large burst from blocking
@@ -75,10 +76,21 @@ export class HeadTable<T extends StoredObject> {
   find(by: By): readonly T[] {
     const committed = this.committed.find(by);
     if (this.#staged.size === 0) return committed;
-    const unchanged = committed.filter((object) => !this.#staged.has(object.id));
     const staged = this.#indexed().find(by);
+    if (isWorthPatching(committed.length, this.#staged.size)) {
+      const changes = new Map<string, T | undefined>([...this.#staged.keys()].map((id) => [id, undefined]));
+      for (const object of staged) changes.set(object.id, object);
+      return patched(committed, changes);
+    }
+    const unchanged = committed.filter((object) => !this.#staged.has(object.id));
     if (staged.length === 0) return unchanged;
     return [...unchanged, ...staged].sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  sum(measure: (object: T) => number): number {
+    let sum = this.committed.sum(measure);
+    for (const { id, object } of this.#staged.values()) sum += difference(measure, this.committed.get(id), object);
+    return sum;
   }
 
   #set(id: string, object: T | undefined, changes: 1 | -1): void {

@@ -375,6 +375,10 @@ class CommittedReader implements ReadTransaction {
   count(table: TableName): number {
     return this.#tables.get(table)?.size ?? 0;
   }
+
+  sum<T extends TableName>(table: T, measure: (object: Objects[T]) => number): number {
+    return this.#tables.get(table)?.sum(measure as (object: StoredObject) => number) ?? 0;
+  }
 }
 
 function indexesOf(name: TableName): TableIndexes<StoredObject> {

@@ -16,6 +16,8 @@ export interface ReadTransaction {
    */
   find<T extends TableName>(table: T, by: By): readonly Objects[T][];
   count(table: TableName): number;
+  /** The sum of a measure over all objects. It must be a constant, because the table keeps the sum up to date for good. */
+  sum<T extends TableName>(table: T, measure: (object: Objects[T]) => number): number;
 }
 
 /** Reads and writes. A later write of the same transaction sees the earlier ones. */

@@ -1,5 +1,6 @@
 import type { By, Index } from './by.js';
 import { searchOf, type IndexName, type Search, type TableIndexes } from './indexes.js';
+import { isWorthPatching, patched } from './patched-list.js';
 import { SortedIds } from './sorted-ids.js';
 import { storeError } from './store-error.js';
 import type { Objects, TableName } from './tables.js';
@@ -8,6 +9,16 @@ export type StoredObject = Objects[TableName];
 
 /** Results below this share of the table are sorted. For larger ones, the table's ordered ids are filtered instead. */
 const WALK_SHARE = 1 / 16;
+
+/** Results of this length are kept, and patched at the next search. */
+const LONG_LIST = 256;
+
+/** A kept result. */
+interface KeptList<T> {
+  readonly objects: readonly T[];
+  /** How many ids of the table's journal it includes. */
+  readonly seen: number;
+}
 
 /** Ids under one key. Most keys have a single id, which needs no set. */
 type IdsOfKey = string | Set<string>;
@@ -32,8 +43,11 @@ export class Table<T extends StoredObject> {
   #objects = new Map<string, T>();
   #ids = new SortedIds();
   #followed: Followed<T>[] = [];
-  /** All objects in order, cached until the next change: the list that is requested most. */
-  #all: readonly T[] | undefined;
+  /** The last long results, by the map or set that has their ids. */
+  readonly #lists = new Map<object, KeptList<T>>();
+  /** The ids that have changed since the oldest of those results. */
+  #journal: string[] = [];
+  readonly #sums = new Map<(object: T) => number, number>();
 
   /** @param followedNow indexes to build before the first search, if the kind has them */
   constructor(
@@ -54,8 +68,8 @@ export class Table<T extends StoredObject> {
 
   /** Stores the object and replaces the one with the same id. */
   put(object: T): void {
-    this.#all = undefined;
     const old = this.#objects.get(object.id);
+    this.#note(object.id, old, object);
     this.#objects.set(object.id, object);
     if (old === undefined) this.#ids.add(object.id);
     for (const { index, keys } of this.#followed) {
@@ -68,7 +82,7 @@ export class Table<T extends StoredObject> {
   remove(id: string): void {
     const old = this.#objects.get(id);
     if (old === undefined) return;
-    this.#all = undefined;
+    this.#note(id, old, undefined);
     this.#objects.delete(id);
     this.#ids.remove(id);
     for (const { index, keys } of this.#followed) removeKeys(keys, index.keys(old), id);
@@ -81,7 +95,8 @@ export class Table<T extends StoredObject> {
 
   /** Takes over the content of the other table, which must not be used afterwards. */
   takeOver(other: Table<T>): void {
-    this.#all = undefined;
+    this.#forgetLists();
+    this.#sums.clear();
     this.#objects = other.#objects;
     this.#ids = other.#ids;
     this.#followed = other.#followed;
@@ -89,8 +104,42 @@ export class Table<T extends StoredObject> {
 
   /** The matching objects, each once, in the order of their ids. */
   find(by: By): readonly T[] {
-    if (by.kind === 'all') return (this.#all ??= this.#objectsOf(this.#ids.all()));
-    return this.#objectsOf(this.#inOrder(this.#matching(by)));
+    if (by.kind === 'all') return this.#kept(this.#objects, () => this.#ids.all());
+    const ids = this.#matching(by);
+    // Other finders make a new set for each search.
+    const isOfOneKey = ids instanceof Set && by.kind !== 'or' && !by.kind.endsWith('Prefix');
+    if (isOfOneKey && ids.size >= LONG_LIST) return this.#kept(ids, () => this.#inOrder(ids));
+    return this.#objectsOf(this.#inOrder(ids));
+  }
+
+  /** The sum of a measure over all objects. Like an index, it is kept up to date after its first use. */
+  sum(measure: (object: T) => number): number {
+    const sum = this.#sums.get(measure) ?? [...this.values()].reduce((total, object) => total + measure(object), 0);
+    this.#sums.set(measure, sum);
+    return sum;
+  }
+
+  #note(id: string, old: T | undefined, object: T | undefined): void {
+    if (this.#lists.size > 0 && !isWorthPatching(this.size, this.#journal.push(id))) this.#forgetLists();
+    if (this.#sums.size === 0) return;
+    for (const [measure, sum] of this.#sums) this.#sums.set(measure, sum + difference(measure, old, object));
+  }
+
+  #forgetLists(): void {
+    this.#lists.clear();
+    this.#journal = [];
+  }
+
+  #kept(members: { has(id: string): boolean }, orderedIds: () => readonly string[]): readonly T[] {
+    const kept = this.#lists.get(members);
+    if (kept?.seen === this.#journal.length) return kept.objects;
+    const changed = kept === undefined ? [] : this.#journal.slice(kept.seen);
+    const objects =
+      kept !== undefined && isWorthPatching(kept.objects.length, changed.length)
+        ? patched(kept.objects, new Map(changed.map((id) => [id, members.has(id) ? this.get(id) : undefined])))
+        : this.#objectsOf(orderedIds());
+    this.#lists.set(members, { objects, seen: this.#journal.length });
+    return objects;
   }
 
   #objectsOf(ids: readonly string[]): readonly T[] {
@@ -147,6 +196,11 @@ export class Table<T extends StoredObject> {
     if (ids.size < this.size * WALK_SHARE) return [...(ids as ReadonlySet<string>)].sort();
     return this.#ids.all().filter((id) => ids.has(id));
   }
+}
+
+/** By how much a change of an object changes a sum. */
+export function difference<T>(measure: (object: T) => number, old: T | undefined, object: T | undefined): number {
+  return (object === undefined ? 0 : measure(object)) - (old === undefined ? 0 : measure(old));
 }
 
 function addKeys(keys: Keys, added: readonly string[] | string | undefined, id: string): void {

@@ -47,6 +47,10 @@ export class Transaction implements WriteTransaction {
     return this.#table(table).size;
   }
 
+  sum<T extends TableName>(table: T, measure: (object: Objects[T]) => number): number {
+    return this.#table(table).sum(measure as (object: StoredObject) => number);
+  }
+
   create<T extends TableName>(table: T, object: Objects[T]): void {
     if (object.id === '') throw storeError('missing-id', table);
     if (table === 'resource') this.#checkKind(object as Objects['resource']);

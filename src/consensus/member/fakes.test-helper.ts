@@ -77,7 +77,7 @@ export class FakeStore implements ReplicatedStore {
   }
 
   view<T>(read: (tx: ReadTransaction) => T): T {
-    return read({ get: () => undefined, find: () => [], count: () => 0 });
+    return read({ get: () => undefined, find: () => [], count: () => 0, sum: () => 0 });
   }
 
   update(): Promise<never> {

@@ -176,6 +176,7 @@ function recording(store: MemoryStore, lookups: Lookup[]): ControlContext['store
     Object.assign(Object.create(tx) as T, {
       get: tx.get.bind(tx),
       count: tx.count.bind(tx),
+      sum: tx.sum.bind(tx),
       find: (table: TableName, by: By) => {
         lookups.push({ table, by });
         return tx.find(table, by);

@@ -39,6 +39,7 @@ function noticingWrites(tx: WriteTransaction, onWrite: () => void): WriteTransac
     get: (table, id) => tx.get(table, id),
     find: (table, by) => tx.find(table, by),
     count: (table) => tx.count(table),
+    sum: (table, measure) => tx.sum(table, measure),
     create: (table, object) => {
       tx.create(table, object);
       onWrite();

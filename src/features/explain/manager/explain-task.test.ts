@@ -395,6 +395,7 @@ describe('an explanation of a task that is', () => {
       explainTask(
         {
           count: (table) => tx.count(table),
+          sum: (table, measure) => tx.sum(table, measure),
           get: (table, id) => (objects.get(id) as never) ?? tx.get(table, id),
           find: (table, finder) => tx.find(table, finder).map((each) => (objects.get(each.id) as never) ?? each),
         },

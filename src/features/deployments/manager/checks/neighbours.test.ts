@@ -71,6 +71,7 @@ it('reads no other service to check a change', async () => {
     const tx: ReadTransaction = {
       get: (table, id) => stored.get(table, id),
       count: (table) => stored.count(table),
+      sum: (table, measure) => stored.sum(table, measure),
       find: (table, finder) => {
         const found = stored.find(table, finder);
         for (const { id } of found) read.add(id);
