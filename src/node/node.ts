@@ -278,7 +278,10 @@ export class Node implements SwarmNode {
     );
     this.#security = identity.security;
     // Now, so that the manager exists when the agent first looks for one.
-    if (identity.security.peer.role === 'swarm-manager') await this.#deps.loadManager();
+    if (identity.security.peer.role === 'swarm-manager') {
+      const { makeRoomForStart } = await this.#deps.loadManager();
+      await makeRoomForStart(this.#options.stateDir, this.#deps);
+    }
     const workerDir = `${this.#options.stateDir}/worker`;
     await makeDurableDirectory(this.#deps.disk, workerDir, DIRECTORY_MODE);
     const database = await this.#deps.openDatabase(`${workerDir}/tasks.db`);

@@ -64,6 +64,17 @@ export async function recoverLog(disk: Disk, directory: string): Promise<Recover
   return openTail(disk, replay, segments, last);
 }
 
+/** Cuts off what follows the last complete batch: an unfinished write, or the zeros that were written ahead. Needs no key. */
+export async function trimLog(disk: Disk, directory: string): Promise<void> {
+  const tail = (await recoverLog(disk, directory))?.tail;
+  try {
+    await tail?.file.truncate(tail.end);
+    await tail?.file.sync();
+  } finally {
+    await tail?.file.close();
+  }
+}
+
 async function replaySegment(
   replay: Replay,
   segments: Segment[],

@@ -90,6 +90,7 @@ describe('a manager that reports another leader', () => {
 
   it.each([
     ['wins against a member without a leader', {}, report('12|'), true],
+    ['wins against a later leader that has committed nothing', { ...LEADS, term: 3n }, report('12|'), true],
     ['wins with more joins', FOLLOWS, report('12|', { joinedCount: 4 }), true],
     ['wins a tie by its term', FOLLOWS, report('12|'), true],
     ['wins a tie in the same term by its id', LEADS, report('1111|'), true],
@@ -106,6 +107,11 @@ describe('a manager that reports another leader', () => {
     asked.pass(90, () => asked.histories.answer(2n, theirs));
     asking.pass(90, () => asking.histories.answered(2n, theirs, false));
     expect([asked.isStopped, asking.isStopped]).toEqual([isStopped, isStopped]);
+  });
+
+  it('hears of no leader that has committed nothing in its term, because that may have no quorum', () => {
+    expect(new Judged({ ...LEADS, term: 2n }).histories.report().leaderId).toBe(NONE);
+    expect(new Judged(LEADS).histories.report().leaderId).toBe(1n);
   });
 
   it('stops no leader that was replaced in a partition, and soon learns that', () => {

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { SILENT_LOGGER } from '../../base/index.js';
 import { MessageType } from '../../raft/index.js';
 import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
+import { makeRoomForStart } from './disk-guard.js';
 import { proposeCreation } from './fakes.test-helper.js';
 import { ids, type Running, startMember } from './member.test-helper.js';
 import type { RaftNodeOptions } from './options.js';
@@ -66,6 +67,36 @@ describe('the log of a single member', () => {
     const again = await start(disk, SMALL);
     await write(again, ids(151, 200).map(large), 0);
     expect(again.node.status().snapshotIndex).toBe(snapshotIndex);
+    await again.stop();
+  });
+
+  it('never fills a disk that has less room than the interval between snapshots', async () => {
+    const disk = new SimDisk();
+    const running = await start(disk, SMALL);
+    for (const id of ids(1, 200)) {
+      disk.free = BigInt(20 * KB - (await usedBytes(disk)));
+      expect(disk.free).toBeGreaterThan(0n);
+      await write(running, [id], KB / 2);
+    }
+    await running.stop();
+    const again = await start(disk, SMALL);
+    expect(again.store.ids).toEqual(ids(1, 200));
+    await again.stop();
+  });
+
+  it('gives back the zeros that it has written ahead, only if the disk is full', async () => {
+    const disk = new SimDisk();
+    const running = await start(disk, {});
+    await write(running, ids(1, 3), KB);
+    await running.stop();
+    await makeRoomForStart('/state', { disk, log: SILENT_LOGGER });
+    expect(await usedBytes(disk)).toBeGreaterThan(MB);
+    disk.isFull = true;
+    await makeRoomForStart('/state', { disk, log: SILENT_LOGGER });
+    expect(await usedBytes(disk)).toBeLessThan(10 * KB);
+    disk.isFull = false;
+    const again = await start(disk, {});
+    expect(again.store.ids).toEqual(ids(1, 3));
     await again.stop();
   });
 

@@ -24,6 +24,7 @@ import { AppendLoop } from './append-loop.js';
 import { ApplyLoop } from './apply-loop.js';
 import { ConfigurationChanges } from './configuration-changes.js';
 import { coreOptions } from './core-options.js';
+import { DiskGuard } from './disk-guard.js';
 import { Durations } from './durations.js';
 import { generationOf } from './generation.js';
 import { HeldAppends } from './held-appends.js';
@@ -96,6 +97,7 @@ export class Member implements CoreOwner, TransportListener {
   readonly reads: Reads;
   readonly syncs = new Durations();
   readonly snapshotter: Snapshotter;
+  readonly #diskGuard: DiskGuard;
   readonly appends: AppendLoop;
   readonly applies: ApplyLoop;
   readonly timing: Timing;
@@ -170,6 +172,12 @@ export class Member implements CoreOwner, TransportListener {
       },
       { ...deps, segments, compact: (index) => this.#compact(index) },
     );
+    this.#diskGuard = new DiskGuard({
+      ...deps,
+      segments,
+      snapshotter: this.snapshotter,
+      shrink: () => this.#shrinkLog(),
+    });
     this.appends = new AppendLoop({
       clock,
       segments,
@@ -524,6 +532,14 @@ export class Member implements CoreOwner, TransportListener {
       this.#policy = policyOf(this.#deps.store, this.#defaults);
     }
     this.#snapshotIfDue();
+    this.#diskGuard.applied(applied, this.#life.signal);
+  }
+
+  async #shrinkLog(): Promise<void> {
+    const { signal } = this.#life;
+    // The newest segment is never removed, so its entries must be in an earlier one.
+    await this.untilApplied(await orAborted(this.appends.endSegment(), signal), signal);
+    if (!this.#isRestoring) await this.snapshotter.saveNow(this.machine.save(), signal);
   }
 
   #snapshotIfDue(): void {
@@ -589,6 +605,7 @@ export class Member implements CoreOwner, TransportListener {
 
   /** Resolves when no snapshot is being written or prepared. */
   async idle(): Promise<void> {
+    await this.#diskGuard.idle();
     await this.snapshotter.idle();
     await this.#sender.idle();
   }

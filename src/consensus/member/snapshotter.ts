@@ -48,6 +48,11 @@ export class Snapshotter {
     return this.#index;
   }
 
+  /** Size of the newest snapshot. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /**
    * Whether the applied entries are many or large enough for the next snapshot. A failed one is repeated after another
    * interval.
