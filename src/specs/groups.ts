@@ -9,7 +9,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { by, type ReadTransaction } from '../store/index.js';
+import { by, type Index, type ReadTransaction } from '../store/index.js';
 import { isDeclared } from './job-kinds.js';
 import { GROUP_LABEL, NETWORK_MODE_LABEL } from './labels.js';
 
@@ -42,8 +42,10 @@ export function groupKeyOf(service: Pick<Service, 'spec'>): string | undefined {
   return name === undefined || !isDeclared(service) ? undefined : `${stackOf(service.spec) ?? ''}/${name}`;
 }
 
+const GROUPS: Index<Service> = { keys: groupKeyOf, same: (a, b) => a.spec === b.spec };
+
 /** All services of the groups that these services are in. */
 export function servicesGroupedWith(tx: ReadTransaction, services: readonly Service[]): readonly Service[] {
-  const keys = new Set<string | undefined>(services.flatMap((service) => groupKeyOf(service) ?? []));
-  return keys.size === 0 ? [] : tx.find('service', by.all()).filter((service) => keys.has(groupKeyOf(service)));
+  const keys = new Set(services.flatMap((service) => groupKeyOf(service) ?? []));
+  return tx.find('service', by.or(...[...keys].map((key) => by.key(GROUPS, key))));
 }

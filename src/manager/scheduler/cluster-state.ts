@@ -20,6 +20,10 @@ import { SlotHomes } from './slot-homes.js';
 import { SlotVolumes } from './slot-volumes.js';
 import { VolumeSet } from './volume-set.js';
 
+/** With more groups of refused tasks, changes of services and records are gathered for a moment before all are tried. */
+const GROUPS_AT_ONCE_MAX = 50;
+const GATHERED_MS = 1_000;
+
 /** Shorter than the time for which a feature's error is reported. */
 const RETRY_AFTER_ERROR_MS = 60_000;
 
@@ -139,11 +143,10 @@ export class ClusterState {
     return this.#queue.size > 0 || (this.#capacityGrew && this.#refused.size > 0);
   }
 
-  /** Tries refused tasks again some time after a feature's error. Returns when to call it again. */
-  retryAfterError(nowMs: number): number | undefined {
-    if (!this.affinities.hasFailed) return undefined;
-    this.#retryAtMs ??= nowMs + RETRY_AFTER_ERROR_MS;
-    if (nowMs < this.#retryAtMs) return this.#retryAtMs;
+  /** Tries refused tasks again if that was put off, or some time after a feature's error. Returns when to call it again. */
+  retryIfDue(nowMs: number): number | undefined {
+    if (this.affinities.hasFailed) this.#retryAtMs ??= nowMs + RETRY_AFTER_ERROR_MS;
+    if (this.#retryAtMs === undefined || nowMs < this.#retryAtMs) return this.#retryAtMs;
     [this.#retryAtMs, this.#capacityGrew] = [undefined, true];
     this.affinities.retry();
     return nowMs;
@@ -166,7 +169,7 @@ export class ClusterState {
         return undefined;
       case 'resource':
       case 'service':
-        if (this.affinities.observe(event)) this.#capacityGrew = true;
+        if (this.affinities.observe(event)) this.#retrySoon(nowMs);
         if (event.table !== 'service' || event.kind !== 'remove') return undefined;
         for (const info of this.nodes) info.forgetFailures(event.object.id);
         this.homes.forget(event.object.id);
@@ -175,6 +178,11 @@ export class ClusterState {
       default:
         return undefined;
     }
+  }
+
+  #retrySoon(nowMs: number): void {
+    if (this.#refused.groupCount <= GROUPS_AT_ONCE_MAX) this.#capacityGrew = true;
+    else this.#retryAtMs = Math.min(this.#retryAtMs ?? Infinity, nowMs + GATHERED_MS);
   }
 
   /** Tasks worth trying: new ones and, if there may be more capacity, refused ones. They stay queued until decided. */

@@ -22,6 +22,10 @@ export class RefusedTasks {
     return this.#keys.size;
   }
 
+  get groupCount(): number {
+    return this.#groups.size;
+  }
+
   groups(): readonly RefusedGroup[] {
     return [...this.#groups.values()];
   }

@@ -132,12 +132,12 @@ export class Scheduler implements Component {
   async #act(state: ClusterState, pace: Pace): Promise<number | undefined> {
     const hasWork = (): boolean => state.hasWork || state.volumes.hasMaybeIdle;
     const nowMs = this.#deps.clock.monotonicMs();
-    if (!hasWork()) return state.retryAfterError(nowMs);
+    if (!hasWork()) return state.retryIfDue(nowMs);
     if (this.#retryAtMs > nowMs) return this.#retryAtMs;
     const gatheredMs = this.#coming.waitUntil(nowMs, state.queued >= WRITTEN_TOGETHER);
     if (gatheredMs !== undefined) return gatheredMs;
     await this.#round(state, pace);
-    return hasWork() ? nowMs : state.retryAfterError(nowMs);
+    return hasWork() ? nowMs : state.retryIfDue(nowMs);
   }
 
   #apply(state: ClusterState, event: ObjectEvent): void {

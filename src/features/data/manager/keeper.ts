@@ -1,7 +1,17 @@
 import { isDeepStrictEqual } from 'node:util';
 
-import { isRunnable, NodeStatus_State, TaskState, taskState, type Task } from '../../../api/index.js';
+import {
+  isRunnable,
+  NodeStatus_State,
+  TaskState,
+  taskState,
+  stackOf,
+  type Resource,
+  type Service,
+  type Task,
+} from '../../../api/index.js';
 import { errorText, runTogether, type Component, type Isolation, type Pace } from '../../../base/index.js';
+import { servicesGroupedWith } from '../../../specs/groups.js';
 import { stockManagers } from '../../../specs/node-programs.js';
 import {
   by,
@@ -17,6 +27,7 @@ import {
   DATA_KIND,
   DATA_LABEL,
   dataRecord,
+  dataRecordIn,
   dataRecords,
   dataResourceName,
   declinesToKeep,
@@ -81,7 +92,9 @@ export class DataKeeper implements Component {
       filter: concerns,
       observe: (event) => {
         const { table, kind, object } = event;
-        if (table === 'resource' || (table === 'node' && changesStockManagers(event))) dirty = new Set(all);
+        if (table === 'node' && changesStockManagers(event)) dirty = new Set(all);
+        if (table === 'resource')
+          for (const { id } of this.deps.store.view((now) => servicesNear(now, object))) dirty.add(id);
         if (event.table === 'task') dirty.add(event.object.serviceId);
         if (table !== 'service') return;
         for (const ids of [all, dirty]) {
@@ -159,6 +172,15 @@ export class DataKeeper implements Component {
     }
     await write(recordAfterSettling(record, nodeId));
   }
+}
+
+/** The services with local volumes that mount the record's volume, or are in a group or a stack with one that does. */
+function servicesNear(tx: ReadTransaction, record: Resource): readonly Service[] {
+  const users = servicesOf(tx, [dataRecordIn(record).volume]);
+  const stacks = users.flatMap(({ spec }) => stackOf(spec) ?? []);
+  return [...users, ...servicesGroupedWith(tx, users), ...tx.find('service', by.or(...stacks.map(by.stack)))].filter(
+    hasLocalVolumes,
+  );
 }
 
 function concerns(event: ObjectEvent): boolean {

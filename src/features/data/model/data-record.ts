@@ -14,6 +14,8 @@ import {
   type Resource,
   type VolumeCheck,
 } from '../../../api/index.js';
+import { cached } from '../../../base/index.js';
+import { deepFreeze } from '../../../store/index.js';
 import { withHomeCopy, withinLimits } from './copy-changes.js';
 
 /** Kind of the resources that say on which node a local volume is. */
@@ -44,10 +46,10 @@ export function forStorage(record: DataRecord, nodeOf: (id: string) => Node | un
  * Reads the data record from a resource. Users can overwrite resources, so the content may be unreadable. The result is
  * then a record without a node, and the volume's tasks wait until a user runs `swarmctl data assign`.
  */
-export function dataRecordIn(resource: Resource): DataRecord {
+export const dataRecordIn = cached((resource: Resource): DataRecord => {
   const volume = (resource.annotations?.name ?? '').slice(DATA_KIND.length + 1).replaceAll('^', '');
-  return { ...(unpacked(DataRecordSchema, resource) ?? create(DataRecordSchema)), volume };
-}
+  return deepFreeze({ ...(unpacked(DataRecordSchema, resource) ?? create(DataRecordSchema)), volume });
+});
 
 /** Whether no task may use the volume because of a move or a restore. */
 export function isMoving({ movingTo, arriving, restoreId }: DataRecord): boolean {

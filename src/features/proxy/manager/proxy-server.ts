@@ -30,6 +30,7 @@ import {
   type ReadTransaction,
   type ReconcilerDeps,
 } from '../../../store/index.js';
+import { hasHostLabel } from '../model/labels.js';
 import { authSecretName, basicAuthOf } from '../model/basic-auth.js';
 import { ACCOUNTS, HOST_RECORDS } from '../model/certificates.js';
 import {
@@ -151,6 +152,7 @@ export class ProxyServer implements Component {
 
   #concerns({ table, object }: ObjectEvent): boolean {
     if (table === 'resource') return object.kind === PROXY_KIND.name || object.kind === SITES_KIND.name;
+    if (table === 'service' && !this.#serviceIds.has(object.id) && !hasHostLabel(object.spec)) return false;
     return table === 'task' ? this.#serviceIds.has(object.serviceId) : this.#table !== undefined;
   }
 

@@ -13,7 +13,7 @@ import { basicAuthOf } from './basic-auth.js';
 import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
-import { GrantedRoutes } from './routes.js';
+import { GrantedRoutes, labelledServices } from './routes.js';
 
 /** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
@@ -85,7 +85,7 @@ function authProblem(
 
 function routesOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): GrantedRoutes {
   const granted = new GrantedRoutes();
-  for (const service of tx.find('service', by.all())) {
+  for (const service of successorOf === undefined ? labelledServices(tx) : tx.find('service', by.all())) {
     const spec = successorOf?.(service) ?? service.spec;
     if (service.id !== ownId) for (const host of hostsOf(spec)) granted.add(host, spec);
   }

@@ -6,7 +6,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../api/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { by, type Index, type ReadTransaction } from '../../../store/index.js';
 import { hasHostLabel, hostsOf, routeKey, wildcardOf, type Host } from './labels.js';
 import { enabledProxy, proxyState } from './records.js';
 
@@ -51,9 +51,14 @@ export function routesOf(tx: ReadTransaction): readonly Route[] {
   return routes.sort((a, b) => (routeKey(a) < routeKey(b) ? -1 : 1));
 }
 
+const LABELLED: Index<Service> = {
+  keys: ({ spec }) => (hasHostLabel(spec) ? '' : undefined),
+  same: (a, b) => a.spec === b.spec,
+};
+
 /** The services that have a host label. */
 export function labelledServices(tx: ReadTransaction): readonly Service[] {
-  return tx.find('service', by.all()).filter(({ spec }) => hasHostLabel(spec));
+  return tx.find('service', by.key(LABELLED, ''));
 }
 
 type RouteRequest = Host & { readonly service: Service };
