@@ -47,8 +47,8 @@ export class Feed {
   readonly swarm = new Swarm();
   /** The container of each task. Browsers need none of them. */
   readonly containers = new Map<string, string>();
-  /** Called before each message, to put what has changed. */
-  collect: () => void = () => undefined;
+  /** Called before each message, to put what has changed. Returns whether more is waiting. */
+  collect: () => boolean = () => false;
   readonly #clock: Clock;
   readonly #followers = new Set<WakeUp>();
   #pending: Pending | undefined;
@@ -204,9 +204,9 @@ export class Feed {
   }
 
   #send(): void {
-    this.collect();
+    const hasMore = this.collect();
     this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#timer = hasMore ? this.#clock.setTimer(0, () => this.#send()) : undefined;
     if (this.#pending === undefined) return;
     const pending = this.#pending;
     this.#pending = undefined;

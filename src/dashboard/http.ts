@@ -2,6 +2,7 @@ import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
 
 import { Code, errorText, invalid, readJson, toSwarmError } from '../base/index.js';
+import { ApiError } from '../engine-api/http/api-error.js';
 import type { HttpResponse, IncomingRequest } from '../engine-api/index.js';
 import type { Refusal } from './model/details.js';
 
@@ -23,7 +24,7 @@ const unpack = promisify(gunzip);
 export async function bodyOf(request: IncomingRequest): Promise<object> {
   const body = await request.body();
   request.signal.throwIfAborted();
-  if (body.length > BODY_BYTES_MAX) throw invalid('the request is too large');
+  if (body.length > BODY_BYTES_MAX) throw new ApiError('too-large', 'the request is too large');
   const value = readJson(new TextDecoder().decode(body));
   if (typeof value === 'object' && value !== null) return value;
   throw invalid('the request must be an object in JSON');
@@ -56,5 +57,6 @@ export function refused(status: number, error: string): HttpResponse {
 }
 
 export function refusal(error: unknown): HttpResponse {
+  if (error instanceof ApiError && error.kind === 'too-large') return refused(413, error.message);
   return refused(STATUS[toSwarmError(error).code] ?? 500, errorText(error));
 }

@@ -21,6 +21,9 @@ import { rowOf, type Described } from './rows-of.js';
 const FIRST_RETRY_MS = 500;
 const LAST_RETRY_MS = 2_000;
 
+/** About 30 ms of work. */
+const CHANGES_PER_MESSAGE_MAX = 5_000;
+
 interface Objects {
   readonly node: readonly Node[];
   readonly service: readonly Service[];
@@ -126,12 +129,16 @@ export class PictureReader implements Component {
     this.#deps.feed.announce();
   }
 
-  #collect(): void {
+  /** Returns whether changes are left for the next message. */
+  #collect(): boolean {
+    let left = CHANGES_PER_MESSAGE_MAX;
     for (const [id, { kind, value }] of this.#changed) {
+      if (left-- === 0) break;
       if (value === undefined) this.#remove(kind, id);
       else this.#put(kind, value);
+      this.#changed.delete(id);
     }
-    this.#changed.clear();
+    return this.#changed.size > 0;
   }
 
   #put(kind: Kind, object: Objects[Kind][number]): void {

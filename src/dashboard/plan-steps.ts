@@ -8,14 +8,14 @@ const SHOWN_MAX = 12;
 
 /** Converts a plan of the Explain service into text for the page. @param fields what changes in the spec */
 export function planSteps(
-  { slots, kept, order, refusals }: PlanServiceResponse,
+  { slots, unlisted, kept, order, refusals }: PlanServiceResponse,
   service: string,
   fields: readonly string[],
 ): readonly string[] {
   const told = [
     ...shortened(fields),
     ...shortened(slots.map((slot) => slotStep(slot, service))),
-    ...forecastLines(slots),
+    ...forecastLines([{ slots, unlisted }]),
     ...(order === '' ? [] : [order]),
     ...shortened(refusals.map(({ hostname, nodeId, reason }) => `${hostname || nodeId} takes none: ${reason}`)),
   ];

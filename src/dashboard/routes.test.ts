@@ -91,3 +91,7 @@ test('with a stock leader, the pages work or say why not', async () => {
   const error = expect.stringContaining('runs stock Docker, which cannot');
   expect([await plan(RUN), await plan(ROLLBACK)]).toEqual([{ error }, { error }]);
 });
+
+test('a body that is too large gets the status 413', async () => {
+  expect(await world.visit('POST /plan', cookie, { kind: 'x'.repeat(20_000) })).toMatchObject({ status: 413 });
+});

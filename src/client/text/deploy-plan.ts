@@ -55,7 +55,7 @@ export function deployPlanText(
   return [
     ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
     ...fileChangeLines(files ?? []),
-    ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan?.slots ?? [])))),
+    ...forecastLines(steps.flatMap(({ action, plan }) => (action === NONE ? [] : (plan ?? [])))),
     ...[...risks].map((text) => `warning: ${text}`),
   ]
     .map(printable)

@@ -340,3 +340,13 @@ it('a plan reads as text', () => {
   ]);
   expect(planText(shownPlan(create(PlanServiceResponseSchema)))).toBe('nothing would change');
 });
+
+it('places only the first 5,000 of a million new tasks, and counts the others', async () => {
+  await using world = new ExplainWorld();
+  await world.put('node', testNode('a'));
+  const answer = await plan(world, {
+    spec: testSpec({ mode: { case: 'replicated', value: { replicas: 1_000_000n } } }),
+  });
+  expect([answer.slots.length, answer.unlisted]).toEqual([5_000, 995_000n]);
+  expect(planText(shownPlan(answer))).toContain('995000 further tasks are created');
+});

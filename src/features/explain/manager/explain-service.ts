@@ -147,6 +147,7 @@ function planMessage(tx: ReadTransaction, plan: ServicePlan, storeVersion: bigin
       ...(start === undefined ? {} : { start: { ...start, hostname: hostname(start.nodeId) } }),
     })),
     kept: BigInt(plan.kept),
+    unlisted: BigInt(plan.unlisted),
     order: plan.order,
     storeVersion,
     refusals: plan.refusals.filter(({ refusal }) => refusal !== undefined).map(verdictInit),

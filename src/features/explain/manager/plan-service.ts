@@ -22,6 +22,9 @@ import { diffSpecs, type FieldChange } from './spec-diff.js';
 /** Number of waves that are placed one after the other. All later waves are placed together. */
 const WAVES_MAX = 1000;
 
+/** A larger wave is placed in parts, so that the plan can yield and be cancelled between them. */
+const STEPS_AT_ONCE = 1000;
+
 /** A scheduler on a copy of the cluster. */
 export interface Trial {
   remove(taskId: string): void;
@@ -47,6 +50,7 @@ export interface ServicePlan {
   readonly changes: readonly FieldChange[];
   readonly slots: readonly PlannedSlot[];
   readonly kept: number;
+  readonly unlisted: number;
   readonly order: string;
   /** Verdicts of all nodes on the first task that fits none. */
   readonly refusals: readonly Verdict[];
@@ -109,7 +113,7 @@ function templateOf(tx: ReadTransaction, service: Service): Task {
 
 /** Runs the scheduler on the draft, wave by wave. */
 export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): Promise<ServicePlan> {
-  const { steps, startFirst, kept, order } = draft.steps;
+  const { steps, startFirst, kept, order, unlisted = 0 } = draft.steps;
   const slots: PlannedSlot[] = [];
   let refusals: readonly Verdict[] = [];
   trial.foresee(draft.service);
@@ -130,9 +134,9 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
       if (start !== undefined && start.nodeId === undefined && refusals.length === 0)
         refusals = trial.verdicts(start.task);
     }
-    if (pace.isDue()) await pace.rest();
+    if (pace.isDue(wave.length)) await pace.rest();
   }
-  return { changes: draft.changes, slots, kept, order, refusals };
+  return { changes: draft.changes, slots, kept, unlisted, order, refusals };
 }
 
 interface Wave {
@@ -206,5 +210,9 @@ function wavesOf(steps: readonly PlanStep[]): readonly (readonly PlanStep[])[] {
     waves[at] ??= [];
     waves[at].push(step);
   }
-  return waves.filter((wave) => wave !== undefined);
+  const inParts = (wave: readonly PlanStep[]) =>
+    Array.from({ length: Math.ceil(wave.length / STEPS_AT_ONCE) }, (_, at) =>
+      wave.slice(at * STEPS_AT_ONCE, (at + 1) * STEPS_AT_ONCE),
+    );
+  return waves.flatMap(inParts);
 }

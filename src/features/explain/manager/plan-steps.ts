@@ -17,6 +17,9 @@ import { startsFirst } from '../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { firstNodeOf } from '../../data/model/index.js';
 
+/** The most new tasks that a plan places. It only counts further ones, because a user may type a million. */
+const NEW_TASKS_MAX = 5_000;
+
 /** What happens to one slot, or to the node of a global service. */
 export interface PlanStep {
   /** Number of the slot, or the id of the node. */
@@ -34,6 +37,8 @@ export interface Steps {
   readonly steps: readonly PlanStep[];
   /** Number of slots that do not change. */
   readonly kept: number;
+  /** Number of new tasks that have no step. */
+  readonly unlisted?: number;
   readonly startFirst: boolean;
   readonly order: string;
 }
@@ -50,11 +55,11 @@ export function stepsFor(tx: ReadTransaction, service: Service, nowMs: number): 
     case 'replicatedJob': {
       const total = Number(mode.value.totalCompletions);
       const atOnce = mode.value.maxConcurrent === 0n ? total : Math.min(total, Number(mode.value.maxConcurrent));
-      return jobSteps(
-        tasks,
-        (task) => String(task.slot),
-        Array.from({ length: atOnce }, (_, at) => ({ key: String(at), nodeId: '' })),
-      );
+      const places = Array.from({ length: Math.min(atOnce, NEW_TASKS_MAX) }, (_, at) => ({
+        key: String(at),
+        nodeId: '',
+      }));
+      return { ...jobSteps(tasks, (task) => String(task.slot), places), unlisted: atOnce - places.length };
     }
     case 'globalJob':
       return jobSteps(
@@ -86,9 +91,10 @@ function replicatedSteps(
   const removed = ordered
     .slice(replicas)
     .map((slot) => ({ key: String(slot[0].slot), nodeId: '', stops: slot, starts: false, wave: 0 }));
-  const created = freeNumbers(slots, replicas - slots.size).map((key) => newStep(key, ''));
+  const missing = Math.max(0, replicas - slots.size);
+  const created = freeNumbers(slots, Math.min(missing, NEW_TASKS_MAX)).map((key) => newStep(key, ''));
   const updated = updateSteps(tx, service, ordered.slice(0, replicas), () => '');
-  return { ...updated, steps: [...removed, ...created, ...updated.steps] };
+  return { ...updated, steps: [...removed, ...created, ...updated.steps], unlisted: missing - created.length };
 }
 
 function freeNumbers(used: ReadonlyMap<string, Slot>, count: number): readonly string[] {

@@ -16,7 +16,7 @@ const REFUSALS_MAX = 10;
 export function planText(plan: ShownPlan): string {
   const steps = plan.differences.length + plan.slots.length === 0 ? ['nothing would change'] : [];
   const warnings = plan.warnings.map((warning) => `warning: ${warning}`);
-  return [...steps, ...stepLines(plan), ...forecastLines(plan.slots), ...warnings].map(printable).join('\n');
+  return [...steps, ...stepLines(plan), ...forecastLines([plan]), ...warnings].map(printable).join('\n');
 }
 
 /** The same without its closing remarks, as one part of a larger plan. */
@@ -25,9 +25,14 @@ export function stepLines(plan: ShownPlan): readonly string[] {
 }
 
 /** Says that the nodes of a plan are not certain. Those of global services are: their slots are named after them. */
-export function forecastLines(slots: readonly PlannedSlot[]): readonly string[] {
+export function forecastLines(plans: readonly Pick<PlanServiceResponse, 'slots' | 'unlisted'>[]): readonly string[] {
+  const slots = plans.flatMap((plan) => plan.slots);
+  const unlisted = plans.reduce((sum, plan) => sum + plan.unlisted, 0n);
   const isChosen = slots.some(({ slot, start }) => start?.error === '' && start.nodeId !== slot);
-  return isChosen ? ['the nodes are a forecast: if several fit equally well, a task may start on any of them'] : [];
+  return [
+    ...(unlisted > 0n ? [`${unlisted} further tasks are created, for which this plan has not looked for nodes`] : []),
+    ...(isChosen ? ['the nodes are a forecast: if several fit equally well, a task may start on any of them'] : []),
+  ];
 }
 
 /** Such as `~ image: web:1 -> web:2` or `+ variable MODE: (hidden)`. */
