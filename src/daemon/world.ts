@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import { resolve } from 'node:path';
 
 import { parseGenericResources } from '../api/index.js';
@@ -133,6 +134,7 @@ export async function createWorld(flags: DaemonSettings, given: WorldDeps): Prom
       openDatabase: (path) => new SqliteAgentDatabase(path, clock).open(),
       openLogs: (path) => nodeLogs(path, { clock }),
       hostAddress,
+      heapBytes: getHeapStatistics().heap_size_limit,
       requireEsp: refusal === undefined ? (host) => requireEsp(host, declineEncryption) : undefined,
       loopDelay: new EventLoopDelay(LOOP_RESOLUTION_MS),
       productVersion: PRODUCT_VERSION,

@@ -87,6 +87,7 @@ export type FeatureDeps = Omit<Parameters<typeof managerAlerts>[0], 'log' | 'isP
     readonly leader: LeaderConnection;
     readonly security: SecurityConfig;
     readonly checkTemplate: (spec: TaskSpec) => string | undefined;
+    readonly heapBytes?: number | undefined;
     readonly secretDrivers?: SecretDrivers;
     readonly crypto: WebCrypto;
     readonly outsideWeb?: OutsideWeb;
@@ -127,6 +128,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     ...baseOf('deployments'),
     ...(secretDrivers && { secretDrivers }),
     checkTemplate,
+    heapBytes: deps.heapBytes,
     automation,
     readBarrier: (signal) => group.readBarrier(signal),
     around: async (request, deploy, signal) => {

@@ -21,6 +21,7 @@ import { NO_CSI_PLUGINS, type CsiPlugins } from '../rpc/index.js';
 import type { MemoryStore } from '../store/index.js';
 import { ensureOwnNode, ensurePredefinedNetworks, newCluster, newIngressNetwork } from './cluster-objects.js';
 import { CsiManager } from './csi/index.js';
+import { shedExcessTasks } from './excess-tasks.js';
 import { KeyManager } from './key-manager/index.js';
 import { NO_CLUSTER } from './no-cluster.js';
 import { createOrchestrators, type FirstNodeRule, type PortWaitRule } from './orchestrator/index.js';
@@ -43,6 +44,7 @@ export interface LeaderDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly supervisor?: Supervisor | undefined;
+  readonly heapBytes: number | undefined;
   readonly group: RaftGroup;
   readonly security: SecurityConfig;
   /** Address at which other managers reach this one. */
@@ -64,6 +66,7 @@ export interface LeaderDeps {
 export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<void> {
   const { store, clock, random, log, group, supervisor } = deps;
   await migrate({ store, random, log: featureLog(supervisor, 'migrations', log) });
+  await shedExcessTasks(deps, signal);
   signal.throwIfAborted();
   deps.onMigrated();
   await ensureCluster(deps);
@@ -72,7 +75,7 @@ export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<
   const portWaitRule: PortWaitRule = (tx, task) => contained(supervisor, 'proxy', () => withPortWait(tx, task)) ?? task;
   const firstNodeRule: FirstNodeRule = (tx, service) => contained(supervisor, 'data', () => firstNodeOf(tx, service));
   const components: readonly Component[] = [
-    ...createOrchestrators({ ...base, supervisor, startGate, portWaitRule, firstNodeRule }),
+    ...createOrchestrators({ ...base, heapBytes: deps.heapBytes, supervisor, startGate, portWaitRule, firstNodeRule }),
     new KeyManager(base),
     new RoleManager({ ...base, group }),
     new CsiManager({ store, clock, log, plugins: deps.csiPlugins ?? NO_CSI_PLUGINS }),

@@ -29,6 +29,7 @@ import type { ReplicatedStore } from '../store/index.js';
 import { reportingBugs } from './feature-parts.js';
 
 export interface ManagerOperatorDeps extends Pick<OperatorDeps, 'lostAddress' | 'sourceHost'> {
+  readonly heapBytes?: number | undefined;
   readonly supervisor?: Supervisor | undefined;
   readonly stateDir: string;
   readonly group: RaftGroup;
@@ -95,6 +96,7 @@ export function managerOperator(deps: ManagerOperatorDeps): {
     store,
     clock,
     log: findingsLog,
+    heapBytes: deps.heapBytes,
     rules: () => [
       examinationRule(async (signal) => {
         const [examined, ofImages] = await Promise.all([examineAll(operator, signal), supply.examine(signal)]);

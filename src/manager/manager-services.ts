@@ -169,6 +169,7 @@ function createControl(
     },
     raft: group,
     checkTemplate,
+    heapBytes: deps.heapBytes,
     plan: (change, signal) => planning.explain.planText(change, signal),
     recordExistingVolumes: (change, signal) => existingVolumes.record(change, signal),
     gate,

@@ -94,6 +94,8 @@ export interface ManagerDeps extends HostDeps {
 
 /** What a node is given, and passes on to its manager. */
 export interface HostDeps {
+  /** The limit of this process's heap. Absent: only the memory of the machines limits the tasks. */
+  readonly heapBytes?: number | undefined;
   readonly disk: Disk;
   readonly clock: Clock;
   /** Lets the answers to clients go before the components see a commit; see `MemoryStoreDeps`. */
@@ -313,6 +315,7 @@ export class Manager implements Component {
           newCluster,
           csiPlugins,
           supervisor: this.#deps.supervisor,
+          heapBytes: this.#deps.heapBytes,
           services: services.components,
           onMigrated: () => parts.leader.beginServing(),
           onStarted: () => readiness.leads(),

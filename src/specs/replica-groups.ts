@@ -23,7 +23,12 @@ export interface ReplicaGroup<T> {
 
 /** Groups the tasks of one service into its replicas, in the order of their slots. */
 export function groupReplicas<T>(tasks: readonly T[], read: TaskReader<T>): readonly ReplicaGroup<T>[] {
-  const sorted = tasks.toSorted((a, b) => read.slotOf(a) - read.slotOf(b) || read.createdMs(b) - read.createdMs(a));
+  // Each task is read once, and not in each comparison.
+  const [slots, times] = [tasks.map(read.slotOf), tasks.map(read.createdMs)];
+  const order = [...tasks.keys()].sort(
+    (a, b) => (slots[a] ?? 0) - (slots[b] ?? 0) || (times[b] ?? 0) - (times[a] ?? 0),
+  );
+  const sorted = order.map((at) => tasks[at] as T);
   return [...Map.groupBy(sorted, read.keyOf)].map(([key, own]) => {
     const live = own.filter(read.isLive);
     return { key, tasks: own, live, running: live.find(read.isRunning) };

@@ -46,7 +46,13 @@ export function replicasOf(service: Service, tasks: readonly Task[]): readonly R
     createdMs,
     isLive,
     isRunning: (task) => taskState(task) === TaskState.RUNNING,
-  }).map((group) => ({ ...group, ends: group.tasks.filter(hasEndedItself) }));
+  }).map(({ key, tasks: own, live, running }) => ({
+    key,
+    tasks: own,
+    live,
+    running,
+    ends: own.filter(hasEndedItself),
+  }));
 }
 
 export function replicaKey({ spec }: Service, { slot, nodeId }: Task): string {

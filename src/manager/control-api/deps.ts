@@ -22,6 +22,7 @@ import { termsIn } from '../../features/coordination/model/write-terms.js';
 import type { CallContext, ServiceHandlers } from '../../rpc/index.js';
 import type { Objects, ReadTransaction, Store, TableName, WriteTransaction } from '../../store/index.js';
 import { notFound } from './errors.js';
+import { bytesWithTasks, checkStateGrowth, stateBytes } from './state-size.js';
 
 /** Creates key material; the CA implements it. */
 export interface ClusterSecurity {
@@ -46,6 +47,8 @@ export interface ControlContext {
   readonly raft?: GroupView;
   /** Returns what is wrong with the templates of a task, or undefined. Absent: templates are not checked. */
   readonly checkTemplate?: (spec: TaskSpec) => string | undefined;
+  /** The limit of this manager's heap. Absent: only the memory of the machines limits the tasks. */
+  readonly heapBytes?: number | undefined;
   /** Describes what a change of a service would do. Absent: the label that asks for a plan is an ordinary label. */
   readonly plan?: (change: ServiceChange, signal: AbortSignal) => Promise<string>;
   /** Records which nodes have the volumes that a service is about to get. Absent: no node is asked for them. */
@@ -75,7 +78,8 @@ export interface LossGate {
 }
 
 /** What a change needs besides its transaction. */
-export interface ChangeContext extends Pick<ControlContext, 'checkTemplate' | 'clock' | 'random' | 'automation'> {
+export interface ChangeContext
+  extends Pick<ControlContext, 'checkTemplate' | 'heapBytes' | 'clock' | 'random' | 'automation'> {
   /** The spec that the same deployment gives another service. Then the ports that it has now are not in the way. */
   readonly successorOf?: (service: Service) => ServiceSpec | undefined;
 }
@@ -142,7 +146,7 @@ export interface ServiceDraft extends ServiceReview {
   readonly isRollback: boolean;
 }
 
-export interface WriteContext extends Pick<ChangeContext, 'automation' | 'successorOf'> {
+export interface WriteContext extends Pick<ChangeContext, 'automation' | 'successorOf' | 'heapBytes'> {
   /** Without it, a member that leaves its group pauses no update. A stack's rollback gives the others their specs too. */
   readonly clock?: ChangeContext['clock'];
   /** The services of the stack before this transaction, if it changes several. */
@@ -157,7 +161,13 @@ export type Handlers<K extends keyof ServiceHandlers<typeof Control>> = Required
 /** Runs a transaction, under the terms that the call names. Stops waiting for its commit when the call is aborted. */
 export function commit<T>(control: ControlContext, call: CallContext, change: (tx: WriteTransaction) => T): Promise<T> {
   const terms = termsIn(call.headers);
-  const whole = (tx: WriteTransaction): T => (terms ? underTerms(tx, control.random, terms, change) : change(tx));
+  const whole = (tx: WriteTransaction): T => {
+    const [bytes, servicesBytes] = [stateBytes(tx), tx.sum('service', bytesWithTasks)];
+    const result = terms ? underTerms(tx, control.random, terms, change) : change(tx);
+    // Services have been checked with their other rules, which spare a rollback.
+    if (tx.sum('service', bytesWithTasks) === servicesBytes) checkStateGrowth(tx, bytes, stateBytes(tx));
+    return result;
+  };
   return orAborted(control.store.update(whole), call.signal);
 }
 

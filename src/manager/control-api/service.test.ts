@@ -84,7 +84,13 @@ describe('createService', () => {
     });
     const tooLarge = { code: Code.INVALID_ARGUMENT, message: expect.stringMatching(/^the service is too large: /) };
     expect(await failure(created(f, withEnv(TRANSACTION_BYTES_MAX - 1_000)))).toEqual(tooLarge);
-    const service = await created(f, withEnv(TRANSACTION_BYTES_MAX - 100_000));
+    expect(await failure(created(f, withEnv(TRANSACTION_BYTES_MAX - 100_000)))).toEqual(tooLarge);
+    // As a stock manager may have stored it.
+    const small = await created(f, withEnv(1));
+    await f.store.update((tx) =>
+      tx.update('service', { ...small, spec: serviceSpec(withEnv(TRANSACTION_BYTES_MAX - 100_000)) }),
+    );
+    const service = f.store.view((tx) => tx.get('service', small.id))!;
     expect(await failure(update(f, service, withEnv(99_000)))).toEqual(tooLarge);
   });
 

@@ -1,6 +1,13 @@
 import { beforeEach, expect, it } from 'vitest';
 
-import { NodeRole, type ServiceSpec } from '../../api/index.js';
+import {
+  AnnotationsSchema,
+  ContainerSpecSchema,
+  create,
+  NodeRole,
+  withLabels,
+  type ServiceSpec,
+} from '../../api/index.js';
 import { Code } from '../../base/index.js';
 import { CALL, failure, fixture, node, serviceSpec, task, type Fixture } from './fixture.test-helper.js';
 
@@ -62,4 +69,47 @@ it('lets a swarm that has too many tasks already scale down', async () => {
 it('allows an ordinary count whatever memory an executor reports', async () => {
   await putNode('embedded', NodeRole.MANAGER, 1_000n);
   expect(await failure(f.control.createService({ spec: web(10_000n) }, CALL))).toBeUndefined();
+});
+
+it('refuses a state that no manager could receive, and lets one that is too large shrink', async () => {
+  const withVariable = (replicas: bigint): ServiceSpec => {
+    const { annotations, task: template, mode } = web(replicas);
+    return serviceSpec({
+      annotations,
+      mode,
+      task: {
+        ...template!,
+        runtime: {
+          case: 'container',
+          value: create(ContainerSpecSchema, { image: 'web', env: [`A=${'a'.repeat(100_000)}`] }),
+        },
+      },
+    });
+  };
+  const refusal = { code: Code.FAILED_PRECONDITION, message: expect.stringContaining('a manager can receive 256 MiB') };
+  expect(await failure(f.control.createService({ spec: withVariable(3_000n) }, CALL))).toEqual(refusal);
+  const { service } = await f.control.createService({ spec: withVariable(2_670n) }, CALL);
+  const config = (name: string, bytes: number) =>
+    failure(f.control.createConfig({ spec: { annotations: { name }, data: new Uint8Array(bytes) } }, CALL));
+  expect(await config('large', 900_000)).toEqual(refusal);
+  await f.put('service', {
+    ...service!,
+    id: 'second',
+    spec: { ...service!.spec!, annotations: create(AnnotationsSchema, { name: 'second' }) },
+  });
+  expect(await config('small', 1_000)).toBeUndefined();
+  const request = { serviceId: service!.id, serviceVersion: service!.meta!.version!, spec: withVariable(2_000n) };
+  expect(await failure(f.control.updateService(request, CALL))).toBeUndefined();
+});
+
+it('refuses a service that could be stored, but never be updated', async () => {
+  const sized = (bytes: number, replicas: bigint): ServiceSpec =>
+    withLabels(web(replicas), { long: 'a'.repeat(bytes) });
+  expect(await failure(f.control.createService({ spec: sized(900_000, 1n) }, CALL))).toMatchObject({
+    code: Code.INVALID_ARGUMENT,
+    message: expect.stringContaining('too large: an update would store'),
+  });
+  const { service } = await f.control.createService({ spec: sized(740_000, 1n) }, CALL);
+  const request = { serviceId: service!.id, serviceVersion: service!.meta!.version!, spec: sized(740_000, 2n) };
+  expect(await failure(f.control.updateService(request, CALL))).toBeUndefined();
 });

@@ -17,6 +17,8 @@ export interface OrchestratorDeps {
   readonly random: Random;
   readonly log: Logger;
   readonly supervisor?: Supervisor | undefined;
+  /** The limit of the leader's heap. Absent: only the memory of the machines limits the tasks. */
+  readonly heapBytes?: number | undefined;
   /** Absent: no service waits for another. */
   readonly startGate?: (deps: StartGateDeps) => StartGate;
   /** Absent: no task waits for its ports. */

@@ -1,5 +1,6 @@
 import { hasEnded, isOnNode, isRunnable, TaskState, type Node, type Service, type Task } from '../../api/index.js';
 import type { Pace } from '../../base/index.js';
+import { roomForTasks } from '../../specs/task-capacity.js';
 import { asksToStartFirst } from '../../specs/update-order.js';
 import { type Batch, by, type ObjectEvent, type WriteTransaction } from '../../store/index.js';
 import { reconciling, type OrchestratorDeps } from './deps.js';
@@ -25,6 +26,9 @@ export const replicatedOrchestrator = reconciling(
 );
 
 class ReplicatedRules implements ServiceRules {
+  /** The services that lack tasks because the managers' memory is full. */
+  readonly #starved = new Set<string>();
+
   constructor(
     private readonly deps: OrchestratorDeps,
     private readonly work: ServiceWork,
@@ -48,10 +52,16 @@ class ReplicatedRules implements ServiceRules {
   }
 
   observe(event: ObjectEvent): void {
+    if (this.#starved.size > 0 && (event.kind === 'remove' || event.table === 'node')) this.#retryStarved();
     if (event.table === 'task') this.#observeTask(event);
     else if (event.table === 'node') {
       if (event.kind === 'remove' || isInvalidNode(event.object)) this.#nodeLost(event.object.id);
     }
+  }
+
+  #retryStarved(): void {
+    for (const serviceId of this.#starved) this.work.serviceDirty(serviceId);
+    this.#starved.clear();
   }
 
   #observeTask(event: ObjectEvent & { readonly table: 'task' }): void {
@@ -92,7 +102,10 @@ class ReplicatedRules implements ServiceRules {
       if (service === undefined || serviceMode(service) !== MODE || service.pendingDelete) continue;
       const firstNode = () => this.deps.store.view((tx) => this.deps.firstNodeRule?.(tx, service));
       const scaled = { service, tasks, nodeOf: (id: string) => this.#node(id), firstNode, nowMs: context.nowMs };
-      const plan = planReplicated(scaled, this.work.restarts.history, left);
+      const room = batch.update((tx) => roomForTasks(tx, this.deps.heapBytes, tasks.length));
+      const plan = planReplicated(scaled, this.work.restarts.history, Math.min(left, room));
+      if (plan.incomplete && room <= left) this.#starved.add(serviceId);
+      else if (plan.incomplete) this.work.serviceDirty(serviceId);
       left -= plan.create.length;
       await this.#reconcileService(batch, service, plan, { context, pace });
     }
@@ -111,7 +124,6 @@ class ReplicatedRules implements ServiceRules {
       this.work.createTask(batch, factory, service, { slot, nodeId: '' }, stopping.get(slot));
       if (pace.isDue()) await pace.rest();
     }
-    if (plan.incomplete) this.work.serviceDirty(service.id);
     pauseIfFailureIsRemoved(batch, service, plan, context.nowMs);
     for (const slot of plan.remove) {
       for (const task of slot) {

@@ -46,7 +46,7 @@ const ORDER_LIST_MAX = 20_000;
 export interface DeploymentDeps
   extends NodeQuestions,
     Omit<WatchDeps, 'pendingRequestIds'>,
-    Pick<ControlContext, 'secretDrivers'> {
+    Pick<ControlContext, 'secretDrivers' | 'heapBytes'> {
   readonly store: Store & { save(): StoreSnapshot };
   readonly automation: StackAutomation;
   readonly rehearse: (...given: [...Parameters<Rehearse>, AbortSignal]) => Promise<Rehearsal>;

@@ -3,6 +3,7 @@ import {
   errorText,
   isBug,
   isSwarmError,
+  LONG_STEP,
   Pace,
   runPeriodically,
   runTogether,
@@ -33,6 +34,7 @@ import { failedCheck, failureFindings } from './failure-rules.js';
 import { identified, listed, superseded, withPreviewsLast } from './listing.js';
 import { memberFindings } from './member-rules.js';
 import { ServiceFindings } from './service-findings.js';
+import type { ServiceFacts } from './shortage.js';
 
 /** The interval of the background scans, which give findings their start times, and feed the metrics. */
 const PERIOD_MS = 5_000;
@@ -58,12 +60,14 @@ export interface FindingRule {
 interface Scan {
   readonly nowMs: number;
   readonly pace: Pace;
+  /** Whether a user waits for it, and expects no earlier results. */
+  readonly isFresh: boolean;
   readonly signal: AbortSignal;
   /** The findings of the earlier rules with the same `reads`. */
   readonly found: readonly Finding[];
 }
 
-export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock'> {
+export interface FindingsDeps extends Pick<ReconcilerDeps, 'store' | 'clock'>, Pick<ServiceFacts, 'heapBytes'> {
   readonly log: FeatureLog;
   /** Further rules, which need more than the store. */
   readonly rules?: () => readonly FindingRule[];
@@ -99,7 +103,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     ofNodes,
     viewing((tx) => tx.find('node', by.all()).flatMap(failureFindings)),
     viewing(logFindings),
-    ({ pace }: Scan) => services.scan(pace),
+    ({ pace, isFresh }: Scan) => services.scan(pace, isFresh),
     ...[
       (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
       memberFindings,
@@ -173,7 +177,7 @@ export class FindingsWatch implements Component {
     }
     const startMs = clock.monotonicMs();
     if (ageMsMax === 0 || startMs >= this.#stored.untilMs) {
-      const findings = await this.#apply('store', signal);
+      const findings = await this.#apply('store', signal, ageMsMax === 0);
       this.#stored = {
         untilMs: startMs + Math.min(REUSE_MS_MAX, REUSE_FACTOR * (clock.monotonicMs() - startMs)),
         findings,
@@ -188,9 +192,9 @@ export class FindingsWatch implements Component {
     return this.#latest;
   }
 
-  async #apply(reads: FindingRule['reads'], signal: AbortSignal): Promise<readonly Finding[]> {
+  async #apply(reads: FindingRule['reads'], signal: AbortSignal, isFresh = true): Promise<readonly Finding[]> {
     const { clock } = this.#deps;
-    const scan = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal };
+    const scan = { nowMs: clock.nowMs(), pace: new Pace(clock, signal), signal, isFresh };
     let found: readonly Finding[] = [];
     for (const [index, rule] of [...this.#storeRules, ...(this.#deps.rules?.() ?? [])].entries()) {
       if (rule.reads !== reads) continue;
@@ -204,6 +208,7 @@ export class FindingsWatch implements Component {
         this.#results.set(index, { findings, failure: errorText(error) });
       }
       found = superseded(found, this.#results.get(index)?.findings ?? []);
+      if (scan.pace.isDue(LONG_STEP)) await scan.pace.rest();
     }
     return found;
   }

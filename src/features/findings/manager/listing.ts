@@ -25,6 +25,7 @@ export function identified(diagnoses: readonly Diagnosis[], nowMs: number): read
 
 /** Adds findings. Each replaces the earlier one with its id, and those that it covers. */
 export function superseded(earlier: readonly Finding[], later: readonly Finding[]): readonly Finding[] {
+  if (later.length === 0) return earlier;
   const covered = new Set(later.flatMap(({ covers = [] }) => covers));
   const all = [...earlier.filter(({ id }) => !covered.has(id)), ...later];
   return [...new Map(all.map((finding) => [finding.id, finding])).values()];

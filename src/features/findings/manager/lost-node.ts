@@ -7,6 +7,9 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataCauseId } from '../../data/manager/index.js';
 import type { ServiceFacts } from './shortage.js';
 
+/** Of more replicas, an even sample of this size tells the cause. */
+const SAMPLE_MAX = 200;
+
 /** What to do for a task that waits for a lost node, to which its bind mounts have tied it. */
 export function lostNodeRemedy(tx: ReadTransaction, { nodeId, spec }: Task): Remedy | undefined {
   const mounts = containerOfSpec(spec)?.mounts ?? [];
@@ -25,11 +28,13 @@ export function lostNodeRemedy(tx: ReadTransaction, { nodeId, spec }: Task): Rem
 
 /** The id of the finding about a node, if these replicas are missing only because they wait for nodes. */
 export function lostNodeCauseId(
-  { tx, service, tasks }: Pick<ServiceFacts, 'tx' | 'service' | 'tasks'>,
+  { tx, service }: Pick<ServiceFacts, 'tx' | 'service'>,
   idle: readonly (Replica | undefined)[],
 ): string | undefined {
+  const sample = idle.filter((_, at) => at % Math.ceil(idle.length / SAMPLE_MAX) === 0);
+  const tasks = sample.flatMap((replica) => replica?.tasks ?? []);
   const waiting = replicasWithoutNode(service, tasks, () => tx.find('node', by.all()));
-  const causeIds = idle.map((replica) => {
+  const causeIds = sample.map((replica) => {
     const [task] = replica?.live ?? [];
     if (task === undefined) return undefined;
     const ofData = dataCauseId(tx, task);

@@ -1,28 +1,50 @@
-import { jobRunOf, TaskState, type Finding, type Service } from '../../../api/index.js';
+import { jobRunOf, TaskState, type Finding } from '../../../api/index.js';
 import { isSupervised, type Component, type Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { replicasOf } from '../../../specs/replicas.js';
 import { hasStopPhase } from '../../../specs/stops.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
-import { by, runReconciler, type ReadTransaction, type Reconciler, type ReconcilerDeps } from '../../../store/index.js';
+import {
+  by,
+  runReconciler,
+  type ObjectEvent,
+  type ReadTransaction,
+  type Reconciler,
+  type ReconcilerDeps,
+} from '../../../store/index.js';
 import { backedUpBy } from '../../backups/model/index.js';
 import { cronFindings } from '../../jobs/manager/index.js';
 import { labelFindings } from '../../labels/manager/index.js';
 import { ReapedTasks } from './reaped-tasks.js';
-import { findingOfService } from './service-rules.js';
-import type { Shortage } from './shortage.js';
+import { findingOfService, type ServiceVerdict } from './service-rules.js';
+import type { ServiceFacts, Shortage } from './shortage.js';
 
-/** Applies the rules to all services. It skips those that were healthy and have not changed, which are nearly all. */
+/** For how long a lasting shortage is not judged again. Tasks of other services may change its advice meanwhile. */
+const SHORTAGE_REUSED_MS = 60_000;
+
+type Replicas = Pick<ServiceFacts, 'service' | 'tasks' | 'replicas'>;
+
+/** A service's findings, with what tells how long they hold. */
+interface Judged {
+  readonly findings: readonly Finding[];
+  readonly shortage?: Shortage | undefined;
+  readonly holds?: ServiceVerdict['holds'];
+}
+
+/** Applies the rules to the services that have changed, or whose verdict may change with time. */
 export class ServiceFindings implements Component {
-  readonly #healthy = new Set<string>();
+  /** The services that have not changed since they were judged, with the monotonic time until which that holds. */
+  readonly #unchanged = new Map<string, number>();
+  /** Those of them that lack replicas, and so also depend on nodes and records. */
+  readonly #lacking = new Set<string>();
   readonly #reaped = new ReapedTasks();
   readonly #check = new DirtyCheck();
   /** The findings of the last scan, by service. A service whose rules fail keeps them. */
-  #last = new Map<string, readonly Finding[]>();
+  #last = new Map<string, Judged>();
   #shortages: ReadonlyMap<string, Shortage> = new Map();
 
-  constructor(private readonly deps: ReconcilerDeps) {}
+  constructor(private readonly deps: ReconcilerDeps & Pick<ServiceFacts, 'heapBytes'>) {}
 
   /** Of the last check, by the id of the service. */
   get shortages(): ReadonlyMap<string, Shortage> {
@@ -33,12 +55,17 @@ export class ServiceFindings implements Component {
     const serviceIdOf = (object: { readonly id: string; readonly serviceId?: string }): string =>
       object.serviceId ?? object.id;
     const begin = (): Reconciler => {
-      this.#healthy.clear();
+      this.#unchanged.clear();
+      const isOwn = ({ table }: ObjectEvent): boolean => table === 'service' || table === 'task';
       return {
-        tables: ['service', 'task'],
-        filter: (event) => this.#healthy.has(serviceIdOf(event.object)) || this.#reaped.concerns(event),
+        tables: ['service', 'task', 'node', 'resource'],
+        filter: (event) =>
+          isOwn(event)
+            ? this.#unchanged.has(serviceIdOf(event.object)) || this.#reaped.concerns(event)
+            : this.#lacking.size > 0,
         observe: (event) => {
-          this.#healthy.delete(serviceIdOf(event.object));
+          if (!isOwn(event)) return this.#forgetShortages();
+          this.#unchanged.delete(serviceIdOf(event.object));
           this.#reaped.observe(event, (id) => this.deps.store.view((tx) => tx.get('service', id)) !== undefined);
         },
         act: async () => undefined,
@@ -47,47 +74,81 @@ export class ServiceFindings implements Component {
     return runReconciler(begin, this.deps, signal);
   }
 
-  async scan(pace: Pace): Promise<readonly Finding[]> {
-    const { store, log } = this.deps;
-    const findings = new Map<string, readonly Finding[]>();
-    const shortages = new Map<string, Shortage>();
+  /** @param isFresh whether lasting shortages are judged again too. */
+  async scan(pace: Pace, isFresh: boolean): Promise<readonly Finding[]> {
+    const { store, clock } = this.deps;
+    if (isFresh) this.#forgetShortages();
+    const all = new Map<string, Judged>();
+    const nowMs = clock.monotonicMs();
     for (const { id } of store.view((tx) => tx.find('service', by.all()))) {
-      if (this.#healthy.has(id)) continue;
-      store.view((tx) => {
-        const service = tx.get('service', id);
-        try {
-          if (service !== undefined) findings.set(id, this.#of(tx, service, shortages));
-        } catch (error) {
-          if (!isSupervised(log)) throw error;
-          log.reportFailure(error);
-          findings.set(id, this.#last.get(id) ?? []);
-        }
-      });
-      if (pace.isDue()) await pace.rest();
+      const known = this.#last.get(id);
+      const holds = known !== undefined && nowMs < (this.#unchanged.get(id) ?? -Infinity);
+      all.set(id, holds ? known : await this.#judgeAgain(id, pace));
     }
-    this.#shortages = shortages;
-    this.#last = findings;
-    return [...findings.values()].flat();
+    this.#last = all;
+    this.#shortages = new Map(
+      [...all].flatMap(([id, { shortage }]) => (shortage === undefined ? [] : [[id, shortage]])),
+    );
+    return [...all.values()].flatMap(({ findings }) => findings);
   }
 
-  #of(tx: ReadTransaction, service: Service, shortages: Map<string, Shortage>): readonly Finding[] {
-    if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined) return [];
-    if (hasStopPhase(service)) return labelFindings(service);
-    const nowMs = this.deps.clock.nowMs();
+  #forgetShortages(): void {
+    for (const id of this.#lacking) this.#unchanged.delete(id);
+    this.#lacking.clear();
+  }
+
+  async #judgeAgain(id: string, pace: Pace): Promise<Judged> {
+    const { store, clock } = this.deps;
+    if (pace.isDue()) await pace.rest();
+    // A change during the pause removes this entry.
+    this.#unchanged.set(id, -Infinity);
+    const replicas = this.#guarded(() => store.view((tx) => this.#replicasOf(tx, id)));
+    if (pace.isDue(replicas?.tasks.length ?? 0)) await pace.rest();
+    const judged = replicas && this.#guarded(() => store.view((tx) => this.#judge(tx, replicas)));
+    if (judged === undefined) return this.#last.get(id) ?? { findings: [] };
+    if (judged.holds === undefined || !this.#unchanged.has(id)) this.#unchanged.delete(id);
+    else this.#unchanged.set(id, judged.holds === 'healthy' ? Infinity : clock.monotonicMs() + SHORTAGE_REUSED_MS);
+    if (judged.holds === 'lacking') this.#lacking.add(id);
+    return judged;
+  }
+
+  #guarded<T>(work: () => T): T | undefined {
+    const { log } = this.deps;
+    try {
+      return work();
+    } catch (error) {
+      if (!isSupervised(log)) throw error;
+      log.reportFailure(error);
+      return undefined;
+    }
+  }
+
+  #replicasOf(tx: ReadTransaction, id: string): Replicas | undefined {
+    const service = tx.get('service', id);
+    if (service === undefined) return undefined;
     const iteration = jobIteration(service);
     const tasks = this.#reaped
       .addedTo(service, tx.find('task', by.service(service.id)))
       .filter((task) => iteration === undefined || jobRunOf(task) === iteration);
     const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
-    const replicas = new Map(replicasOf(service, kept).map((replica) => [replica.key, replica]));
-    const facts = { tx, service, tasks, replicas, check: this.#check, nowMs };
-    const { finding, shortage, isFinal } = findingOfService(facts, this.#shortages.get(service.id));
-    if (shortage !== undefined) shortages.set(service.id, shortage);
+    return { service, tasks, replicas: new Map(replicasOf(service, kept).map((replica) => [replica.key, replica])) };
+  }
+
+  #judge(tx: ReadTransaction, replicas: Replicas): Judged {
+    const { service } = replicas;
+    if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined)
+      return { findings: [] };
+    if (hasStopPhase(service)) return { findings: labelFindings(service) };
+    const { clock, heapBytes } = this.deps;
+    const nowMs = clock.nowMs();
+    const facts = { ...replicas, tx, check: this.#check, nowMs, heapBytes };
+    const { finding, shortage, holds } = findingOfService(facts, this.#shortages.get(service.id));
     const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
+    if (!isCronJob(service)) return { findings, shortage, holds };
     // Backup jobs have findings of their own.
-    if (isCronJob(service))
-      return backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)];
-    if (isFinal && findings.length === 0) this.#healthy.add(service.id);
-    return findings;
+    return {
+      findings: backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)],
+      shortage,
+    };
   }
 }

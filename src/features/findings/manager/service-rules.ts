@@ -37,6 +37,7 @@ import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
 import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
+import { roomForTasks, taskCapacity } from '../../../specs/task-capacity.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import {
   failedWait,
@@ -81,8 +82,8 @@ export interface ServiceVerdict {
   /** The worst of its problems. They share one id, because one leads to the next. */
   readonly finding: Finding | undefined;
   readonly shortage: Shortage | undefined;
-  /** Whether the verdict holds until the service or one of its tasks changes. */
-  readonly isFinal: boolean;
+  /** Set if mere time does not change the verdict. A shortage also depends on nodes and records. */
+  readonly holds: 'healthy' | 'lacking' | undefined;
 }
 
 export function findingOfService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
@@ -106,6 +107,12 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
   const subject = nameOf(service);
   const isCalm = (task: Task): boolean => hasEnded(task) || (isRunnable(task) && taskState(task) === TaskState.RUNNING);
   const isQuiet = nowMs - updatedMs(facts.service) >= LACK_MS && tasks.every(isCalm);
+  const upstream = worst && causes(facts);
+  const isShortage = worst?.code === 'service-down' || worst?.code === 'service-lacks-tasks';
+  const dependsOnOthers = upstream?.follows !== undefined || memberOf(service) !== undefined;
+  const isLasting =
+    isShortage && !dependsOnOthers && [service, ...tasks].every((one) => nowMs - updatedMs(one) >= START_MS);
+  const isHealthy = worst === undefined && shortage === undefined && isQuiet;
   return {
     finding: worst && {
       id: serviceFindingId(subject),
@@ -113,10 +120,10 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
       subject,
       serviceId: service.id,
       ...worst,
-      ...causes(facts),
+      ...upstream,
     },
     shortage,
-    isFinal: worst === undefined && shortage === undefined && isQuiet,
+    holds: isHealthy ? 'healthy' : isLasting ? 'lacking' : undefined,
   };
 }
 
@@ -155,8 +162,7 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
       ...remedy('see', logs, 'then correct it', rollbackRemedy(tx, service, nowMs, 'or go back:')),
     };
   }
-  const tasks = tx.find('task', by.service(member.service.id));
-  const causeId = lostNodeCauseId({ tx, service: member.service, tasks }, [member.replica]);
+  const causeId = lostNodeCauseId({ tx, service: member.service }, [member.replica]);
   return {
     ...wait,
     why: `${memberOf(service)} would lack another member`,
@@ -184,6 +190,7 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     sinceMs,
     ...withWait(withUpdate(withReplica(causeIn(task, facts), idle, facts), facts), facts),
     ...(causeId !== undefined && { causeId }),
+    ...fullMemory(facts, wanted),
   };
   const unknown = idle.filter((replica) => replica?.tasks.some((one) => mayStillRun(one, facts))).length;
   if (isDown) {
@@ -192,6 +199,17 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   }
   const perhaps = unknown > 0 ? `, and perhaps ${unknown} more` : '';
   return { ...cause, code: 'service-lacks-tasks', what: `${name} runs ${working} of ${wanted} tasks${perhaps}` };
+}
+
+function fullMemory({ tx, service, replicas, heapBytes }: ServiceFacts, wanted: number): Cause | undefined {
+  if (replicas.size >= wanted || roomForTasks(tx, heapBytes, replicas.size) > 0) return undefined;
+  return {
+    why: `the managers' memory holds only ${taskCapacity(tx, heapBytes).tasksMax} tasks`,
+    ...remedy(
+      'give the managers more memory, or ask for fewer replicas:',
+      argv`swarmctl service scale ${`${nameOf(service)}=NUMBER`}`,
+    ),
+  };
 }
 
 /**
@@ -445,5 +463,6 @@ function hasCurrentSpec(task: Task, { tx, service, replicas, check }: ServiceFac
 }
 
 function latestFirst(tasks: readonly Task[]): readonly Task[] {
-  return tasks.toSorted((a, b) => statusMs(b) - statusMs(a));
+  const timed = tasks.map((task) => ({ task, ms: statusMs(task) }));
+  return timed.sort((a, b) => b.ms - a.ms).map(({ task }) => task);
 }

@@ -35,6 +35,8 @@ export interface ServiceFacts {
   readonly replicas: ReadonlyMap<string, Replica>;
   readonly check: DirtyCheck;
   readonly nowMs: number;
+  /** The limit of this manager's heap. */
+  readonly heapBytes?: number | undefined;
 }
 
 /** The replicas that a service lacks. */

@@ -5,7 +5,7 @@ import { NO_FREE_ADDRESS, NODE_OUT_OF_MEMORY, NODES_WITH_FULL_DISK } from '../..
 import { previewsAmong, previewWords } from '../../../specs/preview-tasks.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isDiskFull } from '../../disks/model/index.js';
-import { isPreview } from './records.js';
+import { isPreview, PREVIEW_KIND } from './records.js';
 
 interface CompetingTasks {
   readonly tasks: readonly Task[];
@@ -15,7 +15,8 @@ interface CompetingTasks {
 
 /** The previews that use what a task of an ordinary stack lacks. Undefined if there are none. */
 export function previewsInTheWay(tx: ReadTransaction, task: Task): (Remedy & { readonly why?: string }) | undefined {
-  const competing = isPreviewTask(task.spec) ? undefined : competingTasks(tx, task);
+  if (isPreviewTask(task.spec) || tx.find('resource', by.resourceKind(PREVIEW_KIND)).length === 0) return undefined;
+  const competing = competingTasks(tx, task);
   const names = previewsAmong(competing?.tasks ?? []).filter((name) => isPreview(tx, name));
   const [first] = names;
   if (first === undefined) return undefined;
