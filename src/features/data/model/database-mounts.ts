@@ -1,4 +1,5 @@
 import { containerOfSpec, Mount_Type, type ContainerSpec, type Service } from '../../../api/index.js';
+import { cachedIfFrozen } from '../../../base/index.js';
 import { cleanPath, databaseAt, DATABASES, type Database } from './databases.js';
 import { slotOfVolume, volumePattern } from './local-volumes.js';
 import { programOf, type Program } from './programs.js';
@@ -41,13 +42,19 @@ export function writtenMounts(container: ContainerSpec, program: Program = progr
 }
 
 /** The mounts by which a service writes to a local volume. */
-export function mountsOfVolume({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): readonly WrittenMount[] {
-  const container = containerOfSpec(spec?.task);
-  return (container === undefined ? [] : writtenMounts(container)).filter(({ source, isVolume }) => {
-    const pattern = isVolume ? volumePattern(source, id, spec?.annotations) : undefined;
-    return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
-  });
+export function mountsOfVolume(service: Pick<Service, 'id' | 'spec'>, volume: string): readonly WrittenMount[] {
+  return volumeMountsIn(service)
+    .filter(({ pattern }) => slotOfVolume(pattern, volume) !== undefined)
+    .map(({ mount }) => mount);
 }
+
+const volumeMountsIn = cachedIfFrozen(({ id, spec }: Pick<Service, 'id' | 'spec'>) => {
+  const container = containerOfSpec(spec?.task);
+  return (container === undefined ? [] : writtenMounts(container)).flatMap((mount) => {
+    const pattern = mount.isVolume ? volumePattern(mount.source, id, spec?.annotations) : undefined;
+    return pattern === undefined ? [] : { mount, pattern };
+  });
+});
 
 /** The database whose files the service writes into the volume, as far as its spec tells. */
 export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string): Database | undefined {

@@ -6,6 +6,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../api/index.js';
+import { cachedIfFrozen } from '../../../base/index.js';
 import { isDefaultBackup } from '../../../specs/job-kinds.js';
 import { COPY_LABEL, DATA_LABEL } from './labels.js';
 
@@ -53,7 +54,10 @@ export function volumeStorage(driver = '', options: Readonly<Record<string, stri
 
 /** The `source` of each mounted volume whose files are on the task's node. Templates in it are not expanded. */
 export function localVolumeSources(spec: TaskSpec | undefined): readonly string[] {
-  if (spec?.runtime.case !== 'container' || spec.runtime.value.mounts.length === 0) return NONE;
+  return spec?.runtime.case === 'container' && spec.runtime.value.mounts.length > 0 ? localSourcesIn(spec) : NONE;
+}
+
+const localSourcesIn = cachedIfFrozen((spec: TaskSpec): readonly string[] => {
   const plain = sourcesWith(spec, 'plain');
   // If each replica has its own volume, the replicas are meant to run on several nodes. A volume with driver options
   // that they all mount under one name then exists on each node, so it is left out.
@@ -62,7 +66,7 @@ export function localVolumeSources(spec: TaskSpec | undefined): readonly string[
     (source) => volumePattern(source, 'id', ANY_SERVICE) !== undefined && (isPerSlot(source) || !isSpread),
   );
   return [...plain, ...others];
-}
+});
 
 /** The unexpanded `source` of each mounted volume that has driver options and whose files are on the task's node. */
 export function sourcesWithOptions(spec: TaskSpec | undefined): readonly string[] {
@@ -127,11 +131,11 @@ export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
 }
 
 /** The {@link volumePattern} of each local volume of the service. */
-export function volumePatterns({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] {
+export const volumePatterns = cachedIfFrozen(({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] => {
   // A default backup only follows its volume. It must not make the volume count as used.
   if (isDefaultBackup({ spec })) return NONE;
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
-}
+});
 
 /** Whether the name contains the template for the task's slot, so that each replica gets a volume of its own. */
 export function isPerSlot(sourceOrPattern: string): boolean {
@@ -160,13 +164,15 @@ export function mountsVolume(service: Pick<Service, 'id' | 'spec'>, volume: stri
 }
 
 /** The task's local volumes whose names are the same on every node. */
-export function localVolumesOf({ spec, serviceId, serviceAnnotations, slot }: Task): readonly string[] {
-  const sources = localVolumeSources(spec);
-  if (sources.length === 0) return NONE;
-  const names = sources.flatMap((source) => {
+export function localVolumesOf(task: Task): readonly string[] {
+  return localVolumeSources(task.spec).length === 0 ? NONE : volumesOfTask(task);
+}
+
+const volumesOfTask = cachedIfFrozen(({ spec, serviceId, serviceAnnotations, slot }: Task): readonly string[] => {
+  const names = localVolumeSources(spec).flatMap((source) => {
     const pattern = volumePattern(source, serviceId, serviceAnnotations);
     // A task of a global service has slot 0, which its agent expands to the node's id. Such a name is left out.
     return pattern === undefined || (slot === 0n && isPerSlot(pattern)) ? [] : volumeInSlot(pattern, slot);
   });
   return [...new Set(names)];
-}
+});

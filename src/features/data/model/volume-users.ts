@@ -1,14 +1,7 @@
 import { nameOf, stackOf, type Service } from '../../../api/index.js';
-import { cached } from '../../../base/index.js';
 import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
-
-/**
- * The patterns of the names of a stored service's local volumes. They are cached, because every search for findings and
- * every change of a service reads the patterns of all services.
- */
-const patternsOf = cached((service: Service) => volumePatterns(service));
 
 /** An index of the services that mount each local volume. Build it once to look up many volumes. */
 export class VolumeUsers {
@@ -22,7 +15,7 @@ export class VolumeUsers {
     for (const service of services) {
       this.#byName.set(nameOf(service), service);
       if (isDeclared(service)) this.#stacks.add(stackOf(service.spec));
-      for (const pattern of patternsOf(service)) {
+      for (const pattern of volumePatterns(service)) {
         if (isPerSlot(pattern)) add(this.#byStem, pattern.slice(0, pattern.indexOf('{{')), service);
         else add(this.#byVolume, pattern, service);
       }
