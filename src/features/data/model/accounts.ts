@@ -27,7 +27,7 @@ export function accountDigests(
   tx: ReadTransaction,
   spec: ServiceSpec | undefined,
   volume: string,
-): Record<string, number> {
+): Record<string, string> {
   return Object.fromEntries([...accountOf(tx, spec)].map(([key, { value }]) => [key, accountDigest(volume, value)]));
 }
 
@@ -35,8 +35,8 @@ export function accountDigests(
  * Users who may not see passwords can read records. So a digest has only 16 bits: it misses one change in 65,536, and
  * fits too many passwords to reveal one.
  */
-export function accountDigest(volume: string, value: string): number {
-  return hash('sha256', JSON.stringify([volume, value]), 'buffer').readUInt16BE();
+export function accountDigest(volume: string, value: string): string {
+  return hash('sha256', JSON.stringify([volume, value])).slice(0, 4);
 }
 
 /** A secret's data as the images read them, without the line ends at their end. */

@@ -103,13 +103,13 @@ function accountsAfterRemoval(tx: ReadTransaction, next: Service, volume: string
  * The variables of an account that differ from an earlier one.
  * @param comparable brings a value into the form in which `earlierOf` has it.
  */
-function changedVariables<T>(
+function changedVariables(
   account: ReturnType<typeof accountOf>,
-  earlierOf: (key: string) => T | undefined,
-  comparable: (value: string) => T,
+  earlierOf: (key: string) => string | undefined,
+  comparable: (value: string) => string,
 ): readonly string[] {
   const user = earlierOf('POSTGRES_USER') ?? comparable('postgres');
-  const defaults: Readonly<Record<string, T>> = { POSTGRES_USER: user, POSTGRES_DB: user };
+  const defaults: Readonly<Record<string, string>> = { POSTGRES_USER: user, POSTGRES_DB: user };
   return [...account].flatMap(([key, { variable, value }]) =>
     comparable(value) === (earlierOf(key) ?? defaults[key]) ? [] : variable,
   );
