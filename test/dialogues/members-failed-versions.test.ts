@@ -99,6 +99,14 @@ describe('when the member on which a version has failed leaves the group', () =>
     },
   );
 
+  it('a restart of another member is refused, because it would bring that version', async () => {
+    await run(`service rm ${failed}`, 'advance 1m');
+    const restart = `service restart ${serviceNameOf(running()[0]!)}`;
+    expect(await fail(restart)).toContain('would start with the version whose update has failed');
+    await run('advance 1m');
+    expect(images()).toEqual(['db:1', 'db:1']);
+  });
+
   it('a member that moves keeps its version, also if it fails before it is healthy again', async () => {
     await run(`service rm ${failed}`, 'nodes w4', 'image db:1 start=5s unhealthy');
     const service = serviceNameOf(running()[0]!);

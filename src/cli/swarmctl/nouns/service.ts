@@ -31,6 +31,8 @@ import { checkServiceChange } from '../../../features/deployments/client/service
 import { portWarnings, serviceWarnings } from '../../../features/deployments/client/service-warnings.js';
 import { surroundingsOf, tasksWithRuns } from '../../../features/jobs/manager/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
+import { hasOutlivedUpdate } from '../../../features/stops/model/failed-updates.js';
+import { memberOf } from '../../../specs/members.js';
 import { isCronJob, isDeclared, runOf } from '../../../specs/job-kinds.js';
 import type { Aim } from '../../../specs/service-progress.js';
 import { updateWait } from '../../../specs/waits.js';
@@ -210,6 +212,7 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
     const remedy = `start a run with ${commandLine(argv`swarmctl service run ${given}`, session.command)}`;
     throw refusal(`service ${given} is a cron job, and has no task to restart: ${remedy}`);
   }
+  await checkMemberRestart(session, service);
   const wait = updateWait(service);
   if (wait !== undefined) {
     await session.report.note(
@@ -217,6 +220,17 @@ async function restart(session: Session, given: string, flags: WaitFlags): Promi
     );
   }
   await update(session, service.id, { ...flags, force: true, yes: true });
+}
+
+/** The member on which the version has failed may have left the group, so that nothing else would hold it up. */
+async function checkMemberRestart(session: Session, service: Service): Promise<void> {
+  if (memberOf(service) === undefined) return;
+  const { tasks } = await session.control.listTasks({ filters: { serviceIds: [service.id] } }, session.call);
+  if (!hasOutlivedUpdate(service, tasks)) return;
+  const back = commandLine(argv`swarmctl service rollback ${nameOf(service)}`, session.command);
+  throw refusal(
+    `nothing was restarted: ${nameOf(service)} would start with the version whose update has failed: correct it, or run ${back}`,
+  );
 }
 
 async function warnOfPorts(session: Session, service: Service | undefined): Promise<void> {

@@ -11,16 +11,15 @@ import {
 } from '../../../api/index.js';
 import { Code, refusal, SwarmError } from '../../../base/index.js';
 import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
-import { isUp } from '../../../manager/orchestrator/task.js';
 import { oneOffOf, runOf } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
 import { stockManagers, stockManagersWords } from '../../../specs/node-programs.js';
 import { isLive } from '../../../specs/replicas.js';
 import { hasStopPhase, isHalted, resumed } from '../../../specs/stops.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
-import { updateWait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { servicesOfStack } from '../../stacks/model/index.js';
+import { hasOutlivedUpdate } from '../model/failed-updates.js';
 import { selectServices, type Selection, type Verb } from '../model/verbs.js';
 
 export interface VerbPlan extends Selection {
@@ -72,9 +71,7 @@ function checkManagers(tx: ReadTransaction, verb: Exclude<Verb, 'start'>): void 
 
 /** Warns if a restart would replace working tasks of the previous spec by those of a failed update. */
 function failedUpdateRisk(tx: ReadTransaction, service: Service, stack: string): string | undefined {
-  if (!isPaused(service) || updateWait(service) !== undefined) return undefined;
-  const running = tx.find('task', by.service(service.id)).filter(isUp);
-  if (running.every(({ spec }) => sameProgram(service.spec?.task, spec))) return undefined;
+  if (!hasOutlivedUpdate(service, tx.find('task', by.service(service.id)))) return undefined;
   return `${nameOf(service)} would start with the version whose update has failed: deploy a correction, or run swarmctl stack rollback ${stack}`;
 }
 
