@@ -256,6 +256,19 @@ describe('a lost volume of a project without a backup', () => {
   });
 });
 
+it('ends the failures of a version that could not open the files from before the restore', async () => {
+  const swarm = await RestoreSwarm.start();
+  swarm.service = { runMs: 500, exitCode: 1 };
+  await swarm.change('shop_db', ({ env }) => env.push('NEW=1'));
+  expect((await swarm.run('cluster doctor')).out).toContain('shop_db');
+  swarm.fill = { runMs: 3_000, onStart: () => void (swarm.service = {}) };
+  await swarm.succeed(RESTORE);
+  for (const waitMs of [0, 70_000]) {
+    await swarm.cluster.step(waitMs);
+    expect((await swarm.run('cluster doctor')).out).not.toMatch(/paused|rollback|keep failing|is down/);
+  }
+});
+
 describe('a restore that is disturbed', () => {
   it.each([
     [20_000, 0],

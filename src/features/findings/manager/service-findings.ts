@@ -19,6 +19,7 @@ import { labelFindings } from '../../labels/manager/index.js';
 import { ReapedTasks } from './reaped-tasks.js';
 import { findingOfService, type ServiceVerdict } from './service-rules.js';
 import type { ServiceFacts, Shortage } from './shortage.js';
+import { sinceRestore } from './since-restore.js';
 
 /** For how long a lasting shortage is not judged again. Tasks of other services may change its advice meanwhile. */
 const SHORTAGE_REUSED_MS = 60_000;
@@ -124,12 +125,13 @@ export class ServiceFindings implements Component {
   }
 
   #replicasOf(tx: ReadTransaction, id: string): Replicas | undefined {
-    const service = tx.get('service', id);
-    if (service === undefined) return undefined;
-    const iteration = jobIteration(service);
-    const tasks = this.#reaped
-      .addedTo(service, tx.find('task', by.service(service.id)))
+    const stored = tx.get('service', id);
+    if (stored === undefined) return undefined;
+    const iteration = jobIteration(stored);
+    const ofRun = this.#reaped
+      .addedTo(stored, tx.find('task', by.service(id)))
       .filter((task) => iteration === undefined || jobRunOf(task) === iteration);
+    const { service, tasks } = sinceRestore(tx, { service: stored, tasks: ofRun });
     const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
     return { service, tasks, replicas: new Map(replicasOf(service, kept).map((replica) => [replica.key, replica])) };
   }
