@@ -62,6 +62,7 @@ export * from './gen/swarmkit/v1/raft_stream_pb.js';
 export * from './gen/swarmkit/v1/registries_pb.js';
 export * from './gen/swarmkit/v1/restores_pb.js';
 export * from './gen/swarmkit/v1/site_certificates_pb.js';
+export * from './gen/swarmkit/v1/releases_pb.js';
 export * from './gen/swarmkit/v1/sites_pb.js';
 export * from './gen/swarmkit/v1/folders_pb.js';
 export * from './gen/swarmkit/v1/health_wait_pb.js';

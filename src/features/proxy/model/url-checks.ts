@@ -15,11 +15,23 @@ export const BATCHES_MAX = { awaited: 4, background: 2 };
 /** The status that a URL check gets if its request has timed out. */
 export const NO_ANSWER = 599;
 
+export const UNAVAILABLE = 503;
+
 /** The status that a URL check gets for a 503 with `Retry-After`, by which a site says that it is closed on purpose. */
 export const MAINTENANCE_STATUS = 1_503;
 
 /** The advice that goes with a failed URL check. */
 export const CHECK_ADVICE = `If a URL needs longer to start, set the label ${CHECK_TIMEOUT_LABEL}. The label ${CHECK_LABEL} sets another path, or false.`;
+
+/**
+ * What the URL checks say about a task that joins the other version. It is `excused` if the other version fails too,
+ * and `failing` while it still has time to start.
+ */
+export interface Admission {
+  readonly state: 'pending' | 'passed' | 'excused' | 'failing' | 'failed';
+  /** The URL and its answer, in words. */
+  readonly answer: string;
+}
 
 export function isServerError(status: number): boolean {
   return status >= 500;
