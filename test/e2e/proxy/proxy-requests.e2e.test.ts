@@ -11,11 +11,13 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { DAY_MS, MINUTE_MS } from '../../../src/base/index.js';
 
 import {
+  Balancer_ServerSchema,
   containerOfSpec,
   create,
   ProxySettingsSchema,
   SecretSchema,
   ServiceSchema,
+  type Balancer,
   type RequestCounts,
 } from '../../../src/api/index.js';
 import { TrafficMeter } from '../../../src/features/proxy/agent/traffic-meter.js';
@@ -29,8 +31,10 @@ import {
   HTTP2_LABEL,
   HTTPS_LABEL,
   REDIRECT_LABEL,
+  STICKY_LABEL,
 } from '../../../src/features/proxy/model/index.js';
 import { sumOf } from '../../../src/features/proxy/model/request-counts.js';
+import { fileText, withBalancers, type HttpSection } from '../../../src/features/proxy/model/traefik-balancers.js';
 import { METRICS_URL } from '../../../src/features/proxy/model/traefik-monitoring.js';
 import {
   PLUGIN_FILES,
@@ -95,15 +99,17 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     return program;
   }
 
-  async function publish(): Promise<void> {
+  /** @param change what an agent would add to each balancer. */
+  async function publish(change?: (balancer: Balancer) => Balancer): Promise<void> {
     await world.pass(MINUTE_MS);
     const table = world.store.view((tx) => tableOf(tx, world.clock.nowMs()));
-    await writeFile(`${folder}/new`, table?.text ?? '');
+    const { text = '', version = '', balancers = [] } = table ?? {};
+    const writeId = `${version}_${world.clock.nowMs()}`;
+    const file = JSON.parse(text) as { readonly http: HttpSection };
+    const written = change ? fileText({ ...file, http: withBalancers(file.http, balancers.map(change)) }) : text;
+    await writeFile(`${folder}/new`, written.replace(version, writeId));
     await rename(`${folder}/new`, `${folder}/${ROUTES_FILE}`);
-    await eventually(
-      async () => expect(await curl(`http://${STATUS_ADDRESS}/version`)).toContain(table?.version),
-      HEAVY,
-    );
+    await eventually(async () => expect(await curl(`http://${STATUS_ADDRESS}/version`)).toContain(writeId), HEAVY);
   }
 
   async function route(name: string, hosts: string, labels: Record<string, string> = {}): Promise<void> {
@@ -162,6 +168,36 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
       expect(await get(`https://shop.test${path}`)).toBe(`200 web ${path}`);
     }
     expect(await get('https://shop.test/q?ids=1;2;3')).toBe('200 web /q?ids=1%3B2%3B3');
+  });
+
+  it('splits requests by weight, counts those of each task, and keeps sticky sessions', async () => {
+    await route('web', 'shop.test:9000', { [STICKY_LABEL]: 'true' });
+    const tasks = [55, 34].map((weight, at) =>
+      create(Balancer_ServerSchema, { address: '127.0.0.1', port: 9000 + at, weight }),
+    );
+    const session = (name: string) =>
+      get('https://shop.test/', '--cookie', `${folder}/${name}`, '--cookie-jar', `${folder}/${name}`);
+    const sessions = async () => [
+      await session('ann'),
+      await session('bob'),
+      await session('bob'),
+      await session('ann'),
+    ];
+    await publish((balancer) => ({ ...balancer, tasks }));
+    const before = await sessions();
+    expect(new Set(before).size).toBe(2);
+    await publish((balancer) => ({ ...balancer, tasks, isSplit: true }));
+    expect(await sessions()).toEqual(before);
+    const meter = new TrafficMeter();
+    const read = async () => meter.read((await curl(METRICS_URL)).split('\n'), 0).servers;
+    await read();
+    for (let count = 0; count < 13; count++) await get('https://shop.test/');
+    expect(await read()).toMatchObject({
+      'http://127.0.0.1:9000': { successes: 8 },
+      'http://127.0.0.1:9001': { successes: 5 },
+    });
+    await publish((balancer) => ({ ...balancer, tasks }));
+    expect(await sessions()).toEqual(before);
   });
 
   it('merges slashes where the path chooses the service, and lets no request leave its path', async () => {
@@ -259,7 +295,7 @@ requires({ https: true, etcd: true, nginx: true })("Traefik with the proxy's fla
     const counted: RequestCounts[] = [];
     const expectCounts = (wanted: Partial<RequestCounts>) =>
       eventually(async () => {
-        counted.push(...Object.values(meter.read((await curl(METRICS_URL)).split('\n'), 0)));
+        counted.push(...Object.values(meter.read((await curl(METRICS_URL)).split('\n'), 0).routers));
         expect(sumOf(counted)).toMatchObject(wanted);
       });
     await expectCounts({ successes: 0 });

@@ -19,7 +19,7 @@ import {
 import { createClient, type RpcChannel, type RpcClient } from '../../../rpc/index.js';
 import { isProxyTask } from '../../../specs/labels.js';
 import { METRICS_URL } from '../model/traefik-monitoring.js';
-import { STATUS_COMMAND } from '../model/traefik.js';
+import { HEALTH_COMMAND, STATUS_COMMAND } from '../model/traefik.js';
 import { askProxy, runningProxy, traefikVersionOf } from './proxy-task.js';
 import { RoutesFile, type Routes } from './routes-file.js';
 import { TrafficMeter } from './traffic-meter.js';
@@ -43,6 +43,8 @@ export class RouteKeeper {
   #routes: Routes | undefined;
   readonly #files = new WeakMap<Controller, RoutesFile>();
   readonly #meters = new WeakMap<Controller, TrafficMeter>();
+  /** The backends that refused connections when the plugin last tried them, and the routes of that time. */
+  #tried = { refused: [] as string[], version: '', atMs: -Infinity };
   readonly #wakeUps = { follow: new WakeUp(), write: new WakeUp(), report: new WakeUp() };
 
   constructor(private readonly deps: { readonly worker: Pick<Worker, 'tasks'>; clock: Clock; log: FeatureLog }) {}
@@ -130,7 +132,7 @@ export class RouteKeeper {
         taskState(task),
         controller && this.#fileOf(controller).isIncomplete,
       ]);
-      const summary = [routes?.version, ...taskStates].join();
+      const summary = [routes?.version, this.#countPeriodMs(), ...taskStates].join();
       if (summary !== lastSummary) this.#wakeUps.report.notify();
       lastSummary = summary;
       const wakeAtMs = waitMs === Infinity ? undefined : clock.monotonicMs() + waitMs;
@@ -138,7 +140,16 @@ export class RouteKeeper {
     }
   }
 
-  /** Tells the leader which routes Traefik serves: often until they are the current ones, and then every 15 s. */
+  /** How often a release needs the counters. Undefined without a release. */
+  #countPeriodMs(): number | undefined {
+    const periods = this.#routes?.balancers.flatMap(({ countPeriodMs }) => countPeriodMs || []) ?? [];
+    return periods.length === 0 ? undefined : Math.min(...periods);
+  }
+
+  /**
+   * Tells the leader which routes Traefik serves, and what it has counted: often until the routes are the current ones,
+   * and then every 15 s, or as a release needs it.
+   */
   async #keepReporting(leader: Leader, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.deps;
     for (let attempts = 0; ; ) {
@@ -160,9 +171,10 @@ export class RouteKeeper {
         log.debug({ error: errorText(error) }, 'cannot report what the proxy serves, will retry');
         attempts++;
       }
-      // The delay before a retry is at least as long as this attempt took, so that a slow node is not kept busy.
+      // The pause is at least as long as this attempt took, so that a slow node is not kept busy.
       const tookMs = Math.min(clock.monotonicMs() - startMs, STATUS_PERIOD_MS);
-      const waitMs = attempts === 0 ? STATUS_PERIOD_MS : Math.max(tookMs, backOffMs(attempts, POLL_BACK_OFF));
+      const periodMs = this.#countPeriodMs() ?? STATUS_PERIOD_MS;
+      const waitMs = Math.max(tookMs, attempts === 0 ? periodMs : backOffMs(attempts, POLL_BACK_OFF));
       await this.#wakeUps.report.waitUntil(clock, clock.monotonicMs() + waitMs, signal);
     }
   }
@@ -173,16 +185,22 @@ export class RouteKeeper {
    */
   async #read(proxy: Controller, signal: AbortSignal) {
     const nowMs = this.deps.clock.monotonicMs();
-    const isDue = this.#meters.get(proxy)?.isDue(nowMs) ?? true;
-    const command = isDue ? [...STATUS_COMMAND, METRICS_URL] : STATUS_COMMAND;
+    const isForRelease = this.#countPeriodMs() !== undefined;
+    const isDue = isForRelease || (this.#meters.get(proxy)?.isDue(nowMs) ?? true);
+    // The frequent readings for a release do not try the services' ports again.
+    const isTried = nowMs - this.#tried.atMs < STATUS_PERIOD_MS && this.#tried.version === this.#routes?.version;
+    const status = isForRelease && isTried ? HEALTH_COMMAND : STATUS_COMMAND;
+    const command = isDue ? [...status, METRICS_URL] : status;
     const lines = await askProxy(proxy, command, this.deps.clock, signal);
     const metricsStart = lines.findIndex((line) => line.startsWith('#'));
-    const [writeId = '', ...refused] = metricsStart < 0 ? lines : lines.slice(0, metricsStart);
+    const [writeId = '', ...refusedNow] = metricsStart < 0 ? lines : lines.slice(0, metricsStart);
     const version = this.#fileOf(proxy).noteLoaded(writeId);
+    if (status === STATUS_COMMAND) this.#tried = { refused: refusedNow, version, atMs: nowMs };
+    const { refused } = this.#tried;
     this.#wakeUps.write.notify();
     if (metricsStart < 0) return { version, refused, ...(this.#meters.has(proxy) && { traffic: {} }) };
     const meter = this.#meters.get(proxy) ?? new TrafficMeter();
     this.#meters.set(proxy, meter);
-    return { version, refused, traffic: { routers: meter.read(lines, nowMs) } };
+    return { version, refused, traffic: meter.read(lines, nowMs) };
   }
 }

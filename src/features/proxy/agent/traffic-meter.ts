@@ -1,13 +1,17 @@
-import type { RequestCounts } from '../../../api/index.js';
+import { create, TrafficReportSchema, type RequestCounts, type TrafficReport } from '../../../api/index.js';
 import { Code } from '../../../base/index.js';
 import { DURATION_BOUNDS, noRequests } from '../model/request-counts.js';
 import { isServerError } from '../model/url-checks.js';
 
-const PREFIX = 'traefik_router_request_duration_seconds_';
+/** The histograms that are read, with the pattern that finds a name in a series: of a router, or of a task's URL. */
+const HISTOGRAMS = [
+  { kind: 'routers', prefix: 'traefik_router_request_duration_seconds_', name: /\brouter="(https?-\w+)(-grpc)?@/ },
+  { kind: 'servers', prefix: 'traefik_service_request_duration_seconds_', name: /\bservice="(\w+:\/\/[\d.:]+)@/ },
+] as const;
 
 /**
- * The shortest time between two readings of Traefik's metrics. The agent may poll the proxy many times a second, but
- * the metrics can have megabytes, so most polls leave them out.
+ * The shortest time between two readings of Traefik's metrics, unless a release needs them sooner. The agent may poll
+ * the proxy many times a second, but the metrics can have megabytes, so most polls leave them out.
  */
 const PERIOD_MS_MIN = 5_000;
 
@@ -43,30 +47,32 @@ export class TrafficMeter {
   }
 
   /**
-   * Takes the lines of Traefik's metrics, and returns the new requests by router. The first reading counts nothing,
-   * because an earlier agent may have reported those requests.
+   * Takes the lines of Traefik's metrics, and returns the new requests. The first reading counts nothing, because an
+   * earlier agent may have reported those requests.
    */
-  read(lines: readonly string[], monotonicMs: number): Record<string, RequestCounts> {
-    const before = monotonicMs - this.#readMs <= GAP_MS_MAX ? this.#values : undefined;
+  read(lines: readonly string[], monotonicMs: number): TrafficReport {
+    const periodMs = monotonicMs - this.#readMs;
+    const before = periodMs <= GAP_MS_MAX ? this.#values : undefined;
     this.#values = new Map();
     this.#readMs = monotonicMs;
-    const routers: Record<string, RequestCounts> = {};
+    const report = create(TrafficReportSchema, { periodMs: before ? periodMs : 0 });
     for (const line of lines) {
-      if (!line.startsWith(PREFIX)) continue;
+      const histogram = HISTOGRAMS.find(({ prefix }) => line.startsWith(prefix));
+      if (histogram === undefined) continue;
       const end = line.lastIndexOf(' ');
-      const series = line.slice(PREFIX.length, end);
+      const series = line.slice(0, end);
       const value = Number(line.slice(end));
       if (!Number.isFinite(value)) continue;
       this.#values.set(series, value);
       const earlier = before === undefined ? value : (before.get(series) ?? 0);
-      const router = value === earlier ? undefined : /\brouter="(https?-\w+)(-grpc)?@/.exec(series)?.[1];
-      if (router === undefined) continue;
+      const name = value === earlier ? undefined : histogram.name.exec(series)?.[1];
+      if (name === undefined) continue;
       // A counter that has fallen was reset: Traefik starts again at 0 for a route that was removed and has come back.
       const increase = value < earlier ? value : value - earlier;
-      routers[router] ??= noRequests();
-      add(routers[router], series, increase);
+      const counts = (report[histogram.kind][name] ??= noRequests());
+      add(counts, series.slice(histogram.prefix.length), increase);
     }
-    return routers;
+    return report;
   }
 }
 

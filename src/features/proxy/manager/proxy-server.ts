@@ -53,6 +53,7 @@ import { resolveImage, type ImageDeps } from './proxy-image.js';
 import { nextChangeMs, routedHostsOf } from './served-certificates.js';
 import { countersNote, outageProblem } from './site-findings.js';
 import { SiteWatch, type SiteDeps } from './site-watch.js';
+import type { Releases } from './splits.js';
 import { tableOf, type Table } from './table.js';
 import { withNewRouteLabels, runningTasks } from './routed-tasks.js';
 
@@ -73,6 +74,8 @@ const PART_LENGTH = 2 ** 20;
  * the next pass, which takes the next tasks.
  */
 const RELABELLED_MAX = 20;
+
+type ProxyDeps = ReconcilerDeps & ChangeContext & SiteDeps & ImageDeps & { readonly releases?: Releases };
 
 type Symptom = keyof typeof GRACE_MS;
 
@@ -95,7 +98,7 @@ export class ProxyServer implements Component {
   /** When each symptom began: by node id for `behind`, and by backend for `refusing`. */
   readonly #sinceMs = { behind: new Map<string, number>(), refusing: new Map<string, number>() };
 
-  constructor(private readonly deps: ReconcilerDeps & ChangeContext & SiteDeps & ImageDeps) {
+  constructor(private readonly deps: ProxyDeps) {
     const isCurrent = (id: string): boolean => this.#reports.get(id)?.version === this.#table?.version;
     this.sites = new SiteWatch({ ...deps, nodeIds: () => deps.store.view(proxyNodeIds).filter(isCurrent) });
   }
@@ -151,18 +154,22 @@ export class ProxyServer implements Component {
   }
 
   #concerns({ table, object }: ObjectEvent): boolean {
-    if (table === 'resource') return object.kind === PROXY_KIND.name || object.kind === SITES_KIND.name;
+    if (table === 'resource') {
+      const isOfRelease = this.#table !== undefined && this.deps.releases?.concerns(object) === true;
+      return isOfRelease || object.kind === PROXY_KIND.name || object.kind === SITES_KIND.name;
+    }
     if (table === 'service' && !this.#serviceIds.has(object.id) && !hasHostLabel(object.spec)) return false;
     return table === 'task' ? this.#serviceIds.has(object.serviceId) : this.#table !== undefined;
   }
 
   async #act(): Promise<number | undefined> {
     const { store, clock, random } = this.deps;
-    const table = (this.#table = store.view((tx) => tableOf(tx, clock.nowMs())));
+    const table = (this.#table = store.view((tx) => tableOf(tx, clock.nowMs(), this.deps.releases)));
     const proxyId = store.view(enabledProxy)?.serviceId;
     this.#serviceIds = new Set([proxyId ?? '', ...(table?.routes ?? []).map(({ service }) => service.id)]);
     for (const follower of this.#followers) follower.notify();
     this.sites.setRoutes(table?.routes ?? []);
+    this.sites.releases.setBalancers(table?.balancers ?? []);
     if (table === undefined) return undefined;
     if (store.view(relabelledTasks).length > 0)
       await store.update((tx) => relabelledTasks(tx).forEach((task) => tx.update('task', task)));

@@ -14,7 +14,7 @@ import {
 import { PROXY_LABEL } from '../../../specs/labels.js';
 import { CLIENT_IP_LABEL, IPV6_LABEL, RELAYED_SUBNET } from '../../ports/model/index.js';
 import { PROXY_NAME } from '../model/index.js';
-import { MONITORING_FLAGS } from '../model/traefik-monitoring.js';
+import { MONITORING_FLAGS, TASK_COUNTERS_FLAG } from '../model/traefik-monitoring.js';
 import {
   HEALTH_COMMAND,
   PLUGIN_FILES,
@@ -91,6 +91,7 @@ function containerOf({ image, trustedProxies, proxyProtocol }: ProxySettings) {
       '--providers.providersthrottleduration=100ms',
       `--experimental.localplugins.${PLUGIN_NAME}.modulename=${PLUGIN_MODULE}`,
       ...MONITORING_FLAGS,
+      TASK_COUNTERS_FLAG,
     ],
     dir: PROXY_FOLDER,
     user: '65534:65534',

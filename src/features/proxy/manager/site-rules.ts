@@ -37,12 +37,17 @@ const REQUESTS_MIN = 10;
 /** A site has stopped working if its successful requests have fallen to this share of the usual number. */
 const REMAINING_SHARE = 0.25;
 
+/** A replica whose checks have begun to fail this often is no better than one that fails now. */
+const FLAKY_FAILURES = 2;
+
 /** The result of the last check of a URL. Times are monotonic. */
 export interface Answer {
   readonly status: number;
   readonly askedMs: number;
   /** When the first check of the current series of failures, or of successes, was sent. */
   readonly sinceMs: number;
+  /** How many series of failures the checks have had. */
+  readonly failures: number;
 }
 
 interface DeploymentWait {
@@ -150,7 +155,9 @@ interface Replica {
  * answers, as under a new leader, nothing changes.
  */
 export function failingAmong(replicas: readonly Replica[], nowMs: number): readonly FailingReplica[] {
-  const working = replicas.filter(({ answer, stored }) => !stored && !isServerError(answer?.status ?? 0));
+  const working = replicas.filter(
+    ({ answer, stored }) => !stored && !isServerError(answer?.status ?? 0) && (answer?.failures ?? 0) < FLAKY_FAILURES,
+  );
   if (working.length === 0) return [];
   return replicas.flatMap(({ taskId, routeId, answer, stored }) => {
     const isConfirmed = answer !== undefined && answer.askedMs !== answer.sinceMs;

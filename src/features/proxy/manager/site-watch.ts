@@ -22,11 +22,11 @@ import { enabledProxy, labelledServices, type Route } from '../model/index.js';
 import { noRequests, RECENT_MINUTES, sumOf } from '../model/request-counts.js';
 import { isMonitored, putSiteStates, routeId, siteStates } from '../model/site-states.js';
 import { isServerError } from '../model/url-checks.js';
-import { taskBackend } from './balancers.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
+import { ReleaseTraffic } from './release-traffic.js';
 import { isStaying, runningTasks } from './routed-tasks.js';
 import { classifyFailures, failingAmong, outageStatus } from './site-rules.js';
-import { watchedSites, type WatchedSite } from './watched-site.js';
+import { siteOfTask, watchedSites, type WatchedSite } from './watched-site.js';
 import { HISTORY_MINUTES, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
 import { UrlChecker, type CheckerDeps } from './url-checker.js';
 import { UrlWaits } from './url-waits.js';
@@ -42,19 +42,30 @@ export type SiteDeps = ReconcilerDeps & OutageDeps & Omit<CheckerDeps, 'nodeIds'
 export class SiteWatch implements Component {
   readonly checker: UrlChecker;
   readonly waits: UrlWaits;
+  readonly releases: ReleaseTraffic;
   readonly #wakeUp = new WakeUp();
   /** The watched sites, by route id. Undefined while the proxy is disabled. */
   #sites: ReadonlyMap<string, WatchedSite> | undefined;
+  /** Those of them that lead to a service, by its id. */
+  #sitesOfServices = new Map<string, readonly WatchedSite[]>();
   /** The request counters, by route id. */
   readonly #traffic = new Map<string, Traffic>();
   /** By route id: the URL checks of the route's individual tasks, while one of those tasks may be failing. */
   #replicaChecks = new Map<string, readonly WatchedSite[]>();
   /** When this leader got its first counters, on the monotonic clock. */
   #firstReportMs = Infinity;
+  /** Whether a report to this leader has covered some time. An agent's first one does not. */
+  #hasCounted = false;
 
   constructor(private readonly deps: SiteDeps & CheckerDeps) {
     this.checker = new UrlChecker(deps, () => this.#wakeUp.notify());
     this.waits = new UrlWaits({ clock: deps.clock, checker: this.checker });
+    this.releases = new ReleaseTraffic({
+      clock: deps.clock,
+      checker: this.checker,
+      sitesOf: (serviceId) => this.#sitesOfServices.get(serviceId) ?? [],
+      trafficOf: ({ id }) => this.#traffic.get(id) ?? (this.#hasCounted ? new Traffic() : undefined),
+    });
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -69,7 +80,8 @@ export class SiteWatch implements Component {
     } finally {
       this.#sites = undefined;
       this.#firstReportMs = Infinity;
-      for (const kept of [this.#traffic, this.#replicaChecks, this.waits]) kept.clear();
+      this.#hasCounted = false;
+      for (const kept of [this.#traffic, this.#replicaChecks, this.waits, this.releases]) kept.clear();
     }
   }
 
@@ -78,18 +90,23 @@ export class SiteWatch implements Component {
     const sites = settings && new Map(watchedSites(routes, settings).map((site) => [site.id, site]));
     if (sites?.size !== this.#sites?.size) this.#wakeUp.notify();
     this.#sites = sites;
+    const served = [...(sites?.values() ?? [])].filter(({ isRedirect }) => !isRedirect);
+    this.#sitesOfServices = Map.groupBy(served, ({ service }) => service.id);
   }
 
   /** Adds a node's counters. */
-  count({ routers }: TrafficReport): void {
+  count(report: TrafficReport): void {
+    const { routers, periodMs } = report;
     const nowMs = this.deps.clock.monotonicMs();
     this.#firstReportMs = Math.min(this.#firstReportMs, nowMs);
+    this.#hasCounted ||= periodMs > 0;
+    this.releases.count(report);
     for (const [router, counts] of Object.entries(routers)) {
       const id = router.slice(router.indexOf('-') + 1);
       if (this.#sites?.get(id)?.router !== router) continue;
       const traffic = this.#traffic.get(id) ?? new Traffic();
       this.#traffic.set(id, traffic);
-      traffic.add(counts, nowMs);
+      traffic.add(counts, nowMs, periodMs);
     }
   }
 
@@ -133,7 +150,8 @@ export class SiteWatch implements Component {
     const { store, clock, random, changes } = this.deps;
     const sites = this.#sites;
     if (sites === undefined) return undefined;
-    this.checker.keepOnly(new Set([...sites.keys(), ...[...this.#replicaChecks.values()].flat().map(({ id }) => id)]));
+    const replicaCheckIds = [...this.#replicaChecks.values()].flat().map(({ id }) => id);
+    this.checker.keepOnly(new Set([...sites.keys(), ...replicaCheckIds, ...this.releases.checkIds()]));
     for (const id of this.#traffic.keys()) if (!sites.has(id)) this.#traffic.delete(id);
     if (store.view(isMonitored)) {
       store.view((tx) => changes.observe(tx));
@@ -209,14 +227,12 @@ export class SiteWatch implements Component {
       const hasFailed = before.get(id)?.some((check) => isServerError(this.checker.answerOf(check)?.status ?? 0));
       const needsChecks = stored.length > 0 || hasFailed || (window && mayHaveFailures(window));
       if (target === undefined || !needsChecks) return [];
+      // While two versions are compared, the scores decide. A task that left the rotation would hide its errors.
+      if (this.releases.isCompared(service.id)) return stored;
       const tasks = runningTasks(tx, service.id).filter(isStaying);
       if (tasks.length < 2) return [];
       const replicas = tasks.map(({ id: taskId }) => {
-        const check = {
-          ...site,
-          id: `${id} ${taskId}`,
-          target: { ...target, backend: taskBackend(target.backend, taskId) },
-        };
+        const check = siteOfTask(site, taskId);
         this.checker.request(check);
         const known = stored.find((one) => one.taskId === taskId);
         return { taskId, routeId: id, check, answer: this.checker.answerOf(check), stored: known };

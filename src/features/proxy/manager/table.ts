@@ -15,6 +15,7 @@ import { PROBE_PREFIX } from './host-probe.js';
 import { RouteHandling } from './route-handling.js';
 import { runningTasks } from './routed-tasks.js';
 import { servedCertificates, routedHostsOf, type RoutedHost } from './served-certificates.js';
+import type { Releases } from './splits.js';
 
 /**
  * The priorities of Traefik's routers. An ACME challenge comes before every route, and a name before a wildcard. The
@@ -36,7 +37,7 @@ export interface Table {
 }
 
 /** The current table, or undefined unless the proxy is enabled. */
-export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
+export function tableOf(tx: ReadTransaction, nowMs: number, releases?: Releases): Table | undefined {
   const settings = enabledProxy(tx);
   if (settings === undefined) return undefined;
   const routes = routesOf(tx);
@@ -49,6 +50,7 @@ export function tableOf(tx: ReadTransaction, nowMs: number): Table | undefined {
     networkId: settings.networkId,
     failingReplicas: siteStates(tx).failingReplicas,
     runningTasks: (id) => runningTasks(tx, id),
+    releaseOf: (service) => releases?.needsOf(tx, service),
   });
   const grpc = served.some(({ isHttp2 }) => isHttp2) ? GRPC_FAILURES : undefined;
   const routers = Object.fromEntries<object>([

@@ -1,7 +1,7 @@
 import { nameOf, type RequestCounts } from '../../../api/index.js';
-import { MINUTE_MS } from '../../../base/index.js';
+import { MINUTE_MS, SECOND_MS } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
-import { DURATION_BOUNDS, noRequests, sumOf } from '../model/request-counts.js';
+import { DURATION_BOUNDS, noRequests, requestsIn, sumOf } from '../model/request-counts.js';
 import type { WatchedSite } from './watched-site.js';
 
 /** For how many minutes a route's request counts are kept. */
@@ -10,22 +10,42 @@ export const HISTORY_MINUTES = 60;
 /** The period whose requests decide whether a site is down. It is long enough for two reports of each node. */
 export const WINDOW_MS = 35_000;
 
+/** The rate of requests is the higher one of these periods: the short one sees a rise, and the long one few requests. */
+const RATE_PERIODS_MS = [5_000, 30_000];
+
+/** What one node has counted in the `periodMs` before `atMs`. */
+interface Report {
+  readonly counts: RequestCounts;
+  readonly atMs: number;
+  readonly periodMs: number;
+}
+
 /** The requests of one route on all nodes, in the leader's memory. Times are monotonic. */
 export class Traffic {
   #total = noRequests();
   readonly #minutes = new Map<number, RequestCounts>();
-  #window: readonly { readonly atMs: number; readonly counts: RequestCounts }[] = [];
+  #window: readonly Report[] = [];
 
-  add(counts: RequestCounts, atMs: number): void {
+  add(counts: RequestCounts, atMs: number, periodMs: number): void {
     const minute = minuteOf(atMs);
     this.#total = sumOf([this.#total, counts]);
     this.#minutes.set(minute, sumOf([this.#minutes.get(minute) ?? noRequests(), counts]));
     for (const old of this.#minutes.keys()) if (old <= minute - HISTORY_MINUTES) this.#minutes.delete(old);
-    this.#window = [...this.#window.filter((report) => atMs - report.atMs < WINDOW_MS), { atMs, counts }];
+    this.#window = [...this.#window.filter((report) => atMs - report.atMs < WINDOW_MS), { counts, atMs, periodMs }];
   }
 
   window(nowMs: number): RequestCounts {
     return sumOf(this.#window.filter(({ atMs }) => nowMs - atMs < WINDOW_MS).map(({ counts }) => counts));
+  }
+
+  requestsPerSecond(nowMs: number): number {
+    const rateIn = (lastMs: number): number => {
+      const partOf = ({ atMs, periodMs }: Report): number =>
+        Math.max(0, Math.min(1, (atMs - (nowMs - lastMs)) / Math.max(1, periodMs)));
+      const requests = this.#window.reduce((sum, report) => sum + requestsIn(report.counts) * partOf(report), 0);
+      return (requests * SECOND_MS) / lastMs;
+    };
+    return Math.max(...RATE_PERIODS_MS.map(rateIn));
   }
 
   /** The requests of each of the last minutes, oldest first. The last one is the current minute. */

@@ -149,7 +149,8 @@ export class UrlChecker {
     entry.attempts++;
     if (status === 0) return;
     const isSame = before !== undefined && isServerError(before.status) === isServerError(status);
-    entry.answer = { status, askedMs, sinceMs: isSame ? before.sinceMs : askedMs };
+    const failures = (before?.failures ?? 0) + Number(!isSame && isServerError(status));
+    entry.answer = { status, askedMs, sinceMs: isSame ? before.sinceMs : askedMs, failures };
     if (!isSame) entry.attempts = 1;
     this.onAnswer();
   }

@@ -12,7 +12,7 @@ import type { Clock } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { enabledProxy, hasHostLabel, routesOf } from '../model/index.js';
 import { isMonitored, siteStates } from '../model/site-states.js';
-import { MAINTENANCE_STATUS } from '../model/url-checks.js';
+import { MAINTENANCE_STATUS, UNAVAILABLE } from '../model/url-checks.js';
 import { checkState } from './site-rules.js';
 import { watchedSites } from './watched-site.js';
 import { runningTasks } from './routed-tasks.js';
@@ -20,8 +20,6 @@ import type { UrlChecker } from './url-checker.js';
 
 /** A wait for which `check` has not been called for this long is forgotten. */
 const KEPT_MS = 120_000;
-
-const UNAVAILABLE = 503;
 
 const OUTDATED = 'the proxy lacks the arguments for checks: an admin can run swarmctl proxy enable';
 const UNABLE = 'no task of the proxy could send the requests: see swarmctl proxy status';

@@ -233,3 +233,7 @@ function whyUnroutable(spec: ServiceSpec): string | undefined {
   const remedy = mode.kind === 'sidecar' ? `put the label on ${mode.owner}` : 'remove its network mode';
   return `the service has no address of its own for the proxy to connect to: ${remedy}`;
 }
+
+export function hasStickySessions(spec: ServiceSpec | undefined): boolean {
+  return unlessWrong(() => parseSticky(spec?.annotations?.labels[STICKY_LABEL])) === true;
+}

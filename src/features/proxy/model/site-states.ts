@@ -13,7 +13,7 @@ import {
 import { resourceKind, type ReadTransaction } from '../../../store/index.js';
 import { hostsOf, routeKey, urlOf, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
-import { MONITORING_FLAGS } from './traefik-monitoring.js';
+import { MONITORING_FLAGS, TASK_COUNTERS_FLAG } from './traefik-monitoring.js';
 
 export const SITES_KIND = { name: 'com.swarmkit.sites', description: 'which sites behind the proxy work' };
 const STATES = resourceKind(SITES_KIND, SiteStatesSchema, () => 'states');
@@ -37,8 +37,17 @@ export function routeId(host: Host): string {
  * Whether the proxy counts requests and checks URLs. Its stored service may lack the flags for it.
  */
 export function isMonitored(tx: ReadTransaction): boolean {
+  return hasFlags(tx, MONITORING_FLAGS);
+}
+
+/** Whether the proxy can count the requests of single tasks. */
+export function countsTasks(tx: ReadTransaction): boolean {
+  return hasFlags(tx, [...MONITORING_FLAGS, TASK_COUNTERS_FLAG]);
+}
+
+function hasFlags(tx: ReadTransaction, flags: readonly string[]): boolean {
   const args = containerOfSpec(tx.get('service', enabledProxy(tx)?.serviceId ?? '')?.spec?.task)?.args ?? [];
-  return MONITORING_FLAGS.every((flag) => args.includes(flag));
+  return flags.every((flag) => args.includes(flag));
 }
 
 /**

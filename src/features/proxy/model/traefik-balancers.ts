@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 
 import type { Balancer, Balancer_Server } from '../../../api/index.js';
-import { checkRouter } from './traefik-monitoring.js';
+import { checkRouter, checkRouterKey } from './traefik-monitoring.js';
 
 /**
  * Traefik's transport settings that reuse connections to tasks. Idle connections are closed after a second. That is
@@ -39,13 +39,20 @@ export function withBalancers(http: HttpSection, balancers: readonly Balancer[])
     // may hold a connection that the node's guard has diverted to another task.
     const serversTransport = hash('sha256', JSON.stringify([name, serviceId, servers])).slice(0, 16);
     serversTransports[serversTransport] = keepsConnections && serving.length > 0 ? POOLED : UNPOOLED;
-    services[name] = {
+    const plain = {
       loadBalancer: {
         ...(servers.length > 0 && { servers }),
         serversTransport,
         ...(serving.length > 0 && stickyOf(balancer)),
       },
     };
+    services[name] = plain;
+    if (balancer.isSplit && serving.length > 0) {
+      Object.assign(services, splitServices(balancer, serving, serversTransport));
+      // URL checks keep the plain form, so that they do not count as a task's requests.
+      services[`${name}-checks`] = plain;
+      routers[checkRouterKey(name)] = { ...routers[checkRouterKey(name)], service: `${name}-checks` };
+    }
     for (const task of tasks.filter(({ check }) => check !== '')) {
       const [key, router] = checkRouter(task.check, serviceKey(task.check));
       routers[key] = router;
@@ -68,7 +75,20 @@ export function fileText(file: object): string {
   return JSON.stringify(file).replaceAll('{{', String.raw`\u007b\u007b`);
 }
 
-function serverOf({ address, port, isHttp2 }: Balancer_Server): object {
+/**
+ * A weighted service with one child for each task, because Traefik counts requests only by service. A sticky cookie
+ * holds a hash of the child's name here, and of the server's URL in the plain form. So a child is named by its task's
+ * URL, and sessions survive the change between the forms.
+ */
+function splitServices(balancer: Balancer, serving: readonly Balancer_Server[], serversTransport: string): Named {
+  const children = serving.map((task) => ({ name: serverOf(task).url, weight: task.weight }));
+  return Object.fromEntries([
+    [balancer.name, { weighted: { services: children, ...stickyOf(balancer) } }],
+    ...children.map(({ name }) => [name, { loadBalancer: { servers: [{ url: name }], serversTransport } }] as const),
+  ]);
+}
+
+function serverOf({ address, port, isHttp2 }: Balancer_Server): { readonly url: string } {
   return { url: `${isHttp2 ? 'h2c' : 'http'}://${address}:${port}` };
 }
 

@@ -12,10 +12,12 @@ export const MONITORING_FLAGS = [
   '--metrics.prometheus.entrypoint=metrics',
   '--metrics.prometheus.addrouterslabels=true',
   '--metrics.prometheus.addentrypointslabels=false',
-  '--metrics.prometheus.addserviceslabels=false',
   `--metrics.prometheus.buckets=${DURATION_BOUNDS.join()}`,
   '--entrypoints.status.forwardedheaders.trustedips=127.0.0.1',
 ];
+
+/** Traefik has no counters for a balancer's servers. With this flag it has them for services, which a split uses. */
+export const TASK_COUNTERS_FLAG = '--metrics.prometheus.addserviceslabels=true';
 
 const CHECK_HEADER = 'X-Swarm-Check';
 
@@ -31,7 +33,11 @@ const CHECK_PRIORITY = 1_000;
  */
 export function checkRouter(backend: string, service: string): [string, object] {
   const rule = `Header(\`${CHECK_HEADER}\`, \`${backend}\`)`;
-  return [`check-${service}`, { rule, priority: CHECK_PRIORITY, entryPoints: ['status'], service }];
+  return [checkRouterKey(service), { rule, priority: CHECK_PRIORITY, entryPoints: ['status'], service }];
+}
+
+export function checkRouterKey(service: string): string {
+  return `check-${service}`;
 }
 
 /**
