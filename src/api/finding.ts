@@ -11,7 +11,7 @@ export type FindingCode =
   | 'service-down' | 'service-lacks-tasks' | 'service-failing' | 'service-never-healthy' | 'service-without-node' | 'job-failed' | 'job-waits'
   | 'members-share-node' | 'update-paused' | 'rollback-paused' | 'update-waits' | 'update-rolled-back' | 'order-failed' | 'order-waits'
   | 'takeover-stuck'
-  | 'deployment-failed' | 'stack-cannot-go-back' | 'stack-went-back' | 'stack-too-large' | 'traefik-name-taken'
+  | 'deployment-failed' | 'stack-cannot-go-back' | 'stack-went-back' | 'release-doubted' | 'stack-too-large' | 'traefik-name-taken'
   | 'cron-no-node' | 'cron-failed' | 'cron-skipped' | 'cron-unfinished' | 'on-hold'
   | 'data-taken-back' | 'data-late' | 'data-empty' | 'label-without-effect' | 'wrong-label'
   | 'image-unsupplied' | 'login-not-renewed' | 'user-expires' | 'users-unserved' | 'alert-undelivered' | 'more-findings'

@@ -20,7 +20,14 @@ import {
   type Stack,
 } from '../features/deployments/manager/index.js';
 import { readPreviews } from '../features/previews/client/previews.js';
-import { deployedBy, stackSettings, failedTaskOf, type StackRevision } from '../features/stacks/model/index.js';
+import {
+  deployedBy,
+  stackSettings,
+  failedTaskOf,
+  hasReleaseFailed,
+  releaseText,
+  type StackRevision,
+} from '../features/stacks/model/index.js';
 import { upstreamOf } from '../features/start-order/model/index.js';
 import { hiddenDeployment } from '../features/users/manager/index.js';
 import { changesLine, serviceWords, type ServiceWords } from './change-words.js';
@@ -183,15 +190,18 @@ export function deploymentRow(deployment: Deployment, ranks: ReadonlyMap<string,
   };
 }
 
-function deployedRow({ name, change, state, summary, reason, isJob, endedTaskIds }: DeployedService): DeployedRow {
+function deployedRow(entry: DeployedService): DeployedRow {
+  const { name, change, state, summary, reason, isJob, endedTaskIds, release } = entry;
+  const verdict = release === undefined ? '' : releaseText(release);
   const task = state === DeployedService_State.DONE ? undefined : endedTaskIds.at(-1);
   return {
     name,
     isJob,
     change: CHANGES[change] ?? 'changed',
-    state: STEPS[state] ?? 'working',
+    state: hasReleaseFailed(entry) ? 'failed' : (STEPS[state] ?? 'working'),
     summary,
-    reason: readable(reason),
+    reason:
+      hasReleaseFailed(entry) || (reason === '' && state === DeployedService_State.DONE) ? verdict : readable(reason),
     ...(task !== undefined && { task }),
   };
 }

@@ -34,7 +34,7 @@ import { PreviewExpiry } from '../features/previews/manager/expiry.js';
 import { isPreview } from '../features/previews/model/records.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
 import { askForChanges, DataServer } from '../features/data/manager/index.js';
-import { DeploymentServer, NodeLosses, type DeploymentDeps } from '../features/deployments/manager/index.js';
+import { DeploymentServer, NodeLosses, RELEASES, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
 import type { FindingRule } from '../features/findings/manager/index.js';
@@ -138,6 +138,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
     askForChanges: (questions, signal) => askForChanges(questions, { store, clock, tunnels: tunnels.opener }, signal),
     checkUrls: (...wait) => proxy.sites.waits.check(...wait),
+    traffic: () => proxy.sites.releases,
   });
   const inventory = new InventoryServer({ store, clock, agents });
   const ports = new PortWatch({ store, clock, agents, inventory });
@@ -167,6 +168,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
     inventory,
     loginFor,
     changes: new StackChanges(clock),
+    releases: RELEASES,
     connectLogs: () => createClient(Logs, connect()),
   });
   const alerts = managerAlerts({ ...deps, ...baseOf('alerts'), isPreview }, local);
@@ -222,7 +224,11 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       onLeader: [new PreviewExpiry({ ...data.shared.deps, ...baseOf('previews'), connect })],
     },
     { name: 'stops', services: [], onLeader: [new StopOrder(baseOf('stops'))] },
-    { name: 'deployments', services: [deployments.service()], onLeader: [deployments.history, deployments] },
+    {
+      name: 'deployments',
+      services: [deployments.service()],
+      onLeader: [deployments.history, deployments, deployments.releases],
+    },
     { name: 'inventory', services: [inventory.service()], onLeader: [ports] },
     { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },
     { name: 'folders', services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },

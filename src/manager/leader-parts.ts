@@ -14,6 +14,7 @@ import {
 import { generateUnlockKey, type SecurityConfig } from '../ca/index.js';
 import type { RaftGroup } from '../consensus/group/index.js';
 import { firstNodeOf } from '../features/data/model/index.js';
+import { updateHoldOf } from '../features/deployments/manager/index.js';
 import { withPortWait } from '../features/proxy/model/port-wait.js';
 import { startGate } from '../features/start-order/manager/start-order.js';
 import { migrate } from '../migrations/index.js';
@@ -24,7 +25,7 @@ import { CsiManager } from './csi/index.js';
 import { shedExcessTasks } from './excess-tasks.js';
 import { KeyManager } from './key-manager/index.js';
 import { NO_CLUSTER } from './no-cluster.js';
-import { createOrchestrators, type FirstNodeRule, type PortWaitRule } from './orchestrator/index.js';
+import { createOrchestrators, type FirstNodeRule, type HoldRule, type PortWaitRule } from './orchestrator/index.js';
 import { RoleManager } from './role-manager/index.js';
 
 /** Settings that the first manager gives a new cluster. */
@@ -74,8 +75,17 @@ export async function runLeader(deps: LeaderDeps, signal: AbortSignal): Promise<
   const base = { store, clock, random, log };
   const portWaitRule: PortWaitRule = (tx, task) => contained(supervisor, 'proxy', () => withPortWait(tx, task)) ?? task;
   const firstNodeRule: FirstNodeRule = (tx, service) => contained(supervisor, 'data', () => firstNodeOf(tx, service));
+  const holdRule: HoldRule = (tx, service) => contained(supervisor, 'deployments', () => updateHoldOf(tx, service));
   const components: readonly Component[] = [
-    ...createOrchestrators({ ...base, heapBytes: deps.heapBytes, supervisor, startGate, portWaitRule, firstNodeRule }),
+    ...createOrchestrators({
+      ...base,
+      heapBytes: deps.heapBytes,
+      supervisor,
+      startGate,
+      portWaitRule,
+      firstNodeRule,
+      holdRule,
+    }),
     new KeyManager(base),
     new RoleManager({ ...base, group }),
     new CsiManager({ store, clock, log, plugins: deps.csiPlugins ?? NO_CSI_PLUGINS }),

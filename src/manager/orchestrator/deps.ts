@@ -25,7 +25,22 @@ export interface OrchestratorDeps {
   readonly portWaitRule?: PortWaitRule;
   /** Absent: scaling down does not look at volumes. */
   readonly firstNodeRule?: FirstNodeRule;
+  /** Absent: updates follow only their own settings. */
+  readonly holdRule?: HoldRule;
 }
+
+/** How far an update may go while something else judges its new version. */
+export interface UpdateHold {
+  /** Whether further slots may begin. */
+  readonly takesTurns: boolean;
+  /** Whether an old task that ends comes back in its own version. */
+  readonly restartsOld: boolean;
+  /** Whether the old tasks in this task's slot must stay, although it runs. */
+  readonly keepsOldNextTo: (task: Task) => boolean;
+}
+
+/** Extension point: holds a service's update. It is asked again whenever a task of the service or a resource changes. */
+export type HoldRule = (tx: ReadTransaction, service: Service) => UpdateHold | undefined;
 
 /** The node whose replica should stay when a service is scaled down. */
 export interface FirstNode {

@@ -27,7 +27,7 @@ import type { DirtyCheck } from '../../specs/task-dirty.js';
 import { taskWait } from '../../specs/waits.js';
 import { by, type Batch, type ObjectEvent, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { DelayedStarts, type StoppingTask } from './delayed-starts.js';
-import type { PortWaitRule, StartGate } from './deps.js';
+import type { HoldRule, PortWaitRule, StartGate } from './deps.js';
 import { isPerNode, jobIteration } from './mode.js';
 import { RestartBackOff } from './restart-back-off.js';
 import { RestartHistory, usesAttempt } from './restart-history.js';
@@ -61,6 +61,7 @@ export class RestartSupervisor {
     readonly delays = new DelayedStarts(),
     private readonly gate?: StartGate,
     private readonly portWaitRule?: PortWaitRule,
+    private readonly holdRule?: HoldRule,
   ) {}
 
   /** Updates the delayed starts. Only changes that may let a task start matter. */
@@ -120,7 +121,7 @@ export class RestartSupervisor {
   /**
    * Whether an outdated task comes back in its own version, because the new one cannot start yet. The new task of its
    * slot tells that or, before the slot has its turn, those of the other slots. A member of a replicated group whose
-   * version has worked always does, and the handover decides when it gets the new one.
+   * version has worked always does, and the handover decides when it gets the new one. So does a task of a held update.
    */
   #keepsVersion(tx: ReadTransaction, service: Service, task: Task, context: RestartContext): boolean {
     const mates = tasksIn(tx, service, task).filter(isRunnable);
@@ -128,6 +129,7 @@ export class RestartSupervisor {
     const isNew = (each: Task): boolean => !this.check.isDirty(service, each, tx.get('node', each.nodeId));
     if (task.wasHealthy === true && memberOf(service) !== undefined && !isNew(task)) return true;
     if (standby !== undefined) return isUnprepared(standby);
+    if (!isNew(task) && this.holdRule?.(tx, service)?.restartsOld === true) return true;
     if (!isUpdating(service) && !isPaused(service)) return false;
     if (isStandingBy(task) || isNew(task) || containerOfSpec(task.spec) === undefined) return false;
     // With start-first, nothing holds the new task back, so the old version might open files that it has upgraded.

@@ -54,7 +54,7 @@ export interface ServiceRules {
  * held starts, reconciliation and updates in one batch.
  */
 export class ServiceWork implements Reconciler {
-  readonly tables: readonly TableName[] = ['service', 'task', 'node', 'cluster'];
+  readonly tables: readonly TableName[] = ['service', 'task', 'node', 'cluster', 'resource'];
   readonly check = new DirtyCheck();
   readonly restarts: RestartSupervisor;
   readonly updates: UpdateSupervisor;
@@ -79,8 +79,15 @@ export class ServiceWork implements Reconciler {
       concerns: (service: Service) => this.#rules.concerns(service),
     };
     this.gate = deps.startGate?.({ ...deps, ...shared, reconcile: (serviceId) => this.serviceDirty(serviceId) });
-    this.restarts = new RestartSupervisor(deps.random, this.check, shared.delays, this.gate, deps.portWaitRule);
-    this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts, deps.portWaitRule);
+    this.restarts = new RestartSupervisor(
+      deps.random,
+      this.check,
+      shared.delays,
+      this.gate,
+      deps.portWaitRule,
+      deps.holdRule,
+    );
+    this.updates = new UpdateSupervisor(deps.random, this.check, this.restarts, deps.portWaitRule, deps.holdRule);
     this.#handovers = new Handovers(shared);
     this.#rules = rulesFor(this);
     this.#load(tx);
@@ -188,6 +195,7 @@ export class ServiceWork implements Reconciler {
   /** Skips services of other modes, and tasks on their way to RUNNING, unless they belong to an update or a job. */
   readonly filter = (event: ObjectEvent): boolean => {
     if (event.table === 'service') return this.#rules.concerns(event.object) || this.gate?.isBusy === true;
+    if (event.table === 'resource') return this.updates.hasRuns;
     if (event.table !== 'task' || event.kind === 'remove') return true;
     const task = event.object;
     if (hasEnded(task) || task.jobIteration !== undefined || this.updates.isRunning(task.serviceId)) return true;

@@ -28,7 +28,9 @@ export type SlotOutcome =
   /** The same, but the restart policy has made the task. The slot is also done when no node has capacity for it. */
   | { readonly kind: 'restarted'; readonly taskId: string }
   /** Start-first: the new task has failed. The old ones stay until a replacement runs. */
-  | { readonly kind: 'unrelieved' };
+  | { readonly kind: 'unrelieved' }
+  /** Start-first: the new task runs, and the hold rule keeps the old ones. */
+  | { readonly kind: 'held' };
 
 /** A slot whose turn has begun, and which still waits for a task. */
 interface SlotWork {
@@ -86,6 +88,8 @@ export class UpdateRun {
   #relieved: string[] = [];
   /** Start-first slots whose new task has failed. The old ones stay until a replacement runs. */
   readonly #unrelieved = new Set<string>();
+  /** Start-first slots whose old tasks the hold rule keeps. */
+  readonly #held = new Set<string>();
   #monitorUntilMs: number | undefined;
   #verdict: UpdateVerdict | undefined;
   #stopped = false;
@@ -156,11 +160,11 @@ export class UpdateRun {
   }
 
   /** Takes the slots whose turn it is. Call {@link begun} for each of them. */
-  takeTurns(monotonicMs: number, isDown: (key: string) => boolean): readonly string[] {
+  takeTurns(monotonicMs: number, isDown: (key: string) => boolean, isHeld = false): readonly string[] {
     for (const key of this.#bereft) this.#slotDone(key, monotonicMs);
     this.#bereft.clear();
     this.#pauses = this.#pauses.filter((untilMs) => untilMs > monotonicMs);
-    if (this.#stopped) return [];
+    if (this.#stopped || isHeld) return [];
     const free = Math.max(0, this.settings.parallelism - this.#busySlots - this.#pauses.length);
     const turns: string[] = [];
     for (const key of this.#suspects) {
@@ -184,6 +188,7 @@ export class UpdateRun {
   /** Reports what happened when a slot's turn came. */
   begun(key: string, outcome: SlotOutcome, monotonicMs: number): void {
     if (outcome.kind === 'done') return this.#slotDone(key, monotonicMs);
+    if (outcome.kind === 'held') return this.hold(key);
     if (outcome.kind === 'unrelieved') {
       this.#unrelieved.add(key);
       return this.#pauseAfterSlot(monotonicMs);
@@ -194,9 +199,15 @@ export class UpdateRun {
 
   /** Takes the slots whose old tasks can stop because a new one runs. */
   takeRelieved(): readonly string[] {
-    const relieved = this.#relieved;
+    const relieved = [...new Set([...this.#relieved, ...this.#held])];
     this.#relieved = [];
+    this.#held.clear();
     return relieved;
+  }
+
+  /** Reports that the hold rule keeps the old tasks of a slot. {@link takeRelieved} returns it again. */
+  hold(key: string): void {
+    this.#held.add(key);
   }
 
   /** Reports whether the old tasks of a slot were stopped, or must stay for now. */
@@ -301,7 +312,7 @@ export class UpdateRun {
     return (
       this.#stopped &&
       this.#verdict === undefined &&
-      this.#works.size + this.#unrelieved.size + this.#relieved.length === 0
+      this.#works.size + this.#unrelieved.size + this.#held.size + this.#relieved.length === 0
     );
   }
 
@@ -315,7 +326,7 @@ export class UpdateRun {
   #allSlotsDone(): boolean {
     // If no slot has a node, nothing has tried the new version yet.
     if (this.#vacant.size >= this.#slotCount) return false;
-    return this.#waiting.size + this.#busySlots === 0 && this.#relieved.length === 0;
+    return this.#waiting.size + this.#busySlots + this.#held.size === 0 && this.#relieved.length === 0;
   }
 
   #slotDone(key: string, monotonicMs: number): void {

@@ -25,7 +25,7 @@ import { isOfCurrentVersion, type DirtyCheck } from '../../specs/task-dirty.js';
 import { startsFirst } from '../../specs/update-order.js';
 import type { Batch, ObjectEvent, ReadTransaction, WriteTransaction } from '../../store/index.js';
 import type { StoppingTask } from './delayed-starts.js';
-import type { PortWaitRule } from './deps.js';
+import type { HoldRule, PortWaitRule, UpdateHold } from './deps.js';
 import { isPerNode } from './mode.js';
 import { stoppingOf, tasksIn, type RestartContext, type RestartSupervisor } from './restart-supervisor.js';
 import { replacesServer } from './servers.js';
@@ -54,6 +54,8 @@ const SLOTS_PER_PASS = 64;
 /** All updates in progress, at most one for each service. The owner passes on the events of its subscription. */
 export class UpdateSupervisor {
   readonly #runs = new Map<string, UpdateRun>();
+  /** Services whose update had a hold when it last advanced. */
+  readonly #held = new Set<string>();
   /** Services whose update may have something to do. */
   readonly #awake = new Set<string>();
   readonly #wakeTimes = new TimeHeap();
@@ -65,6 +67,7 @@ export class UpdateSupervisor {
     private readonly check: DirtyCheck,
     private readonly restarts: RestartSupervisor,
     private readonly portWaitRule?: PortWaitRule,
+    private readonly holdRule?: HoldRule,
   ) {}
 
   /**
@@ -150,12 +153,17 @@ export class UpdateSupervisor {
 
   forget(serviceId: string): void {
     this.#runs.delete(serviceId);
+    this.#held.delete(serviceId);
     this.#noted.delete(serviceId);
   }
 
   /** Whether an update of the service is in progress, or still waits for tasks after its verdict. */
   isRunning(serviceId: string): boolean {
     return this.#runs.has(serviceId);
+  }
+
+  get hasRuns(): boolean {
+    return this.#runs.size > 0;
   }
 
   /** Whether the service's update still replaces slots, so that its outdated tasks will have their turn. */
@@ -165,6 +173,7 @@ export class UpdateSupervisor {
 
   /** Processes a change of a task. It costs one look-up when no update concerns the task. */
   observe(event: ObjectEvent, monotonicMs: number): void {
+    if (event.table === 'resource') for (const serviceId of this.#held) this.#awake.add(serviceId);
     if (event.table !== 'task') return;
     const run = this.#runs.get(event.object.serviceId);
     if (run === undefined) return;
@@ -211,11 +220,14 @@ export class UpdateSupervisor {
     context: RestartContext,
     pace: Pace,
   ): Promise<UpdateVerdict | undefined> {
+    const hold = batch.update((tx) => this.holdRule?.(tx, run.service));
+    if (hold === undefined) this.#held.delete(run.service.id);
+    else this.#held.add(run.service.id);
     for (const key of run.takeRelieved()) {
-      run.relieved(
-        key,
-        batch.update((tx) => this.#stopOldTasks(tx, run, key)),
-      );
+      batch.update((tx) => {
+        if (this.#isKeptBy(hold, tx, run, key)) run.hold(key);
+        else run.relieved(key, this.#stopOldTasks(tx, run, key));
+      });
       if (pace.isDue()) await pace.rest();
     }
     const { monotonicMs } = context;
@@ -223,11 +235,16 @@ export class UpdateSupervisor {
     const takeTurns = (): readonly string[] =>
       batch.update((tx) => {
         run.findVacant((key, wasVacant) => isVacant(tx, tasksAt(tx, run, key), wasVacant));
-        return run.takeTurns(monotonicMs, (key) => !tasksAt(tx, run, key).some(isUp));
+        return run.takeTurns(monotonicMs, (key) => !tasksAt(tx, run, key).some(isUp), hold?.takesTurns === false);
       });
     for (let turns = takeTurns(); turns.length > 0; turns = takeTurns()) {
       for (const key of turns) {
-        const outcome = batch.update((tx) => this.#beginSlot(tx, run, key, { factory, monotonicMs }));
+        const outcome = batch.update(
+          (tx): SlotOutcome =>
+            this.#isKeptBy(hold, tx, run, key)
+              ? { kind: 'held' }
+              : this.#beginSlot(tx, run, key, { factory, monotonicMs }),
+        );
         run.begun(key, outcome, monotonicMs);
         if (pace.isDue()) await pace.rest();
       }
@@ -244,6 +261,14 @@ export class UpdateSupervisor {
     }
     if (verdict !== undefined) this.#conclude(batch, run.service.id, verdict, context.nowMs);
     return verdict;
+  }
+
+  /** Whether the slot has a new task that runs, next to old ones that the hold keeps. */
+  #isKeptBy(hold: UpdateHold | undefined, tx: ReadTransaction, run: UpdateRun, key: string): boolean {
+    if (hold === undefined) return false;
+    const runnable = tasksAt(tx, run, key).filter(isRunnable);
+    const clean = runnable.filter((task) => !this.#isTaskDirty(tx, run.service, task));
+    return clean.length < runnable.length && clean.some((task) => isUp(task) && hold.keepsOldNextTo(task));
   }
 
   #isDirty(tx: ReadTransaction, service: Service, slot: Slot): boolean {

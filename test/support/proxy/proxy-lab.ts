@@ -85,14 +85,14 @@ export class ProxyLab {
     return this.manager.docker.ok(words(command), HEAVY);
   }
 
-  trySwarmctl(command: string): Promise<CommandResult> {
+  trySwarmctl(command: string, limits = HEAVY): Promise<CommandResult> {
     const { controlSocket, socketPath } = this.manager.swarmd;
     const env = {
       PATH: `${this.home}:${process.env['PATH']}`,
       DOCKER_CONFIG: this.home,
       DOCKER_HOST: `unix://${socketPath}`,
     };
-    return runCommand(this.client, words(`--socket ${controlSocket} ${command}`), { env, ...HEAVY });
+    return runCommand(this.client, words(`--socket ${controlSocket} ${command}`), { env, ...limits });
   }
 
   /** Returns all that it has printed. */

@@ -20,7 +20,7 @@ import {
   rollbackTarget,
   type Stack,
 } from '../../../features/deployments/manager/index.js';
-import { deployedBy, isFinished } from '../../../features/stacks/model/index.js';
+import { deployedBy, isFinished, releaseLines } from '../../../features/stacks/model/index.js';
 import { isStopped } from '../../../specs/stops.js';
 import { loseOption } from '../losses.js';
 import { historySummary, historyText } from '../pages/revision-changes.js';
@@ -165,6 +165,7 @@ async function history(session: Session, name: string): Promise<void> {
     state: revision.state,
     present: revision === present,
     changes: historyText(revisions[at - 1], revision),
+    ...verdictsOf(deployments, revision.number),
     ...deploymentFacts(deployments.findLast((deployment) => deployment.revision === revision.number)),
   }));
   if (session.flags.json) return session.print(renderJson(rows));
@@ -185,6 +186,17 @@ async function history(session: Session, name: string): Promise<void> {
     summaries[at] ?? '',
   ]);
   await session.print(session.table(columns, table.toReversed()));
+  for (const { revision, state, present: isNow, verdicts = [] } of rows.toReversed()) {
+    if (isNow || state === 'failed')
+      for (const line of verdicts) await session.report.note(`revision ${revision}, ${line}`);
+  }
+}
+
+/** What the requests have said about the new versions in a revision. */
+function verdictsOf(deployments: readonly Deployment[], revision: number): { verdicts?: readonly string[] } {
+  const all = deployments.filter((one) => one.revision === revision).map((one) => releaseLines(one));
+  const verdicts = all.findLast(({ length }) => length > 0);
+  return verdicts === undefined ? {} : { verdicts };
 }
 
 /** Of the last deployment that led to a revision. */

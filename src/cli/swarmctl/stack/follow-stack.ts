@@ -14,7 +14,13 @@ import { withRetries } from '../../../features/connection.js';
 import { examineFailure, followDeployment, type Following } from '../../../features/deployments/client/index.js';
 import { hasHostLabel } from '../../../features/proxy/model/index.js';
 import { CHECK_ADVICE, failedUrls } from '../../../features/proxy/model/url-checks.js';
-import { isFinished, lacksNode, standingOf, wayBackCommand } from '../../../features/stacks/model/index.js';
+import {
+  isFinished,
+  lacksNode,
+  releaseLines,
+  standingOf,
+  wayBackCommand,
+} from '../../../features/stacks/model/index.js';
 import { lostPathRemedy } from '../../../specs/lost-paths.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { messageJson, renderJson } from '../render/json.js';
@@ -63,6 +69,7 @@ export async function followStack(session: Session, following: Following, option
     `${stack} is ${isBack ? 'rolled back' : 'deployed'}${asRevision}`,
     ...(await portLines(session, services)),
     ...(hasRoutes ? await routeLines(session, (route) => route.stack === stack, urls) : []),
+    ...releaseLines(deployment, (name) => view.nameOf(deployment, name)),
     ...(services.some(({ spec }) => isPreviewTask(spec?.task)) ? await expiryLines(session, stack) : []),
   ];
   await session.report.result(lines.join('\n'), { next: (await closing?.()) ?? [] });

@@ -125,16 +125,22 @@ export async function failedTasksOf(
   const hidden = new HiddenValues(stack);
   for (const failed of services) {
     const failsRequests = failedUrls(urls, failed.name).length > 0;
-    if (failed.state !== DeployedService_State.FAILED || (failed.endedTaskIds.length === 0 && !failsRequests)) continue;
+    const blamedId = failed.release?.failedTaskId;
+    const hasWitness = failed.endedTaskIds.length > 0 || failsRequests || Boolean(blamedId);
+    if (failed.state !== DeployedService_State.FAILED || !hasWitness) continue;
     const request = { filters: { serviceIds: [failed.serviceId] } };
     const { tasks } = await withRetries(connection, () => connection.control.listTasks(request, connection.call));
-    const culprit = failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : failedTaskOf(failed, tasks);
+    const culprit =
+      tasks.find(({ id }) => id === blamedId) ??
+      (failsRequests ? newestUntil(msFromTimestamp(endedAt), tasks) : failedTaskOf(failed, tasks));
     // Users get the task's slot, such as `shop_web.2`, because further restarts soon delete the failed task. They get
     // its id if the slot runs another version after a rollback, or if only a URL has failed.
     const isUndone =
       goesBack || !tasks.some((task) => isRunnable(task) && task.specVersion?.index === culprit?.specVersion?.index);
     const task =
-      culprit !== undefined && (isUndone || failsRequests) ? culprit.id : `${failed.name}.${failed.endedSlot}`;
+      culprit !== undefined && (isUndone || failsRequests || blamedId)
+        ? culprit.id
+        : `${failed.name}.${failed.endedSlot}`;
     const log =
       culprit === undefined ? { lastLines: [] } : await endOfLog(connection.logs, culprit.id, connection.signal);
     const lastLines = await hidden.lines(connection, log.lastLines);

@@ -28,6 +28,7 @@ import { StackRevisions } from './history/stacks.js';
 import { Intake, type IntakeResult } from './intake.js';
 import { planRollback } from './plan-rollback.js';
 import { lossesOfPlan, planStack, refusalOf, type DesiredStack } from './plan-stack.js';
+import { ReleaseWatch } from './releases/release-watch.js';
 import { DeploymentWatch, type WatchDeps } from './watch.js';
 import { replaceTasks } from './write-service.js';
 
@@ -78,6 +79,11 @@ export class DeploymentServer implements Component {
   run(signal: AbortSignal): Promise<void> {
     const deps = { ...this.#deps, pendingRequestIds: this.#intake.pendingRequestIds, wakeUp: this.#intake.wakeUp };
     return runReconciler((tx) => new DeploymentWatch(deps, tx), deps, signal);
+  }
+
+  /** The component that compares new versions with old ones, and watches them afterwards. */
+  get releases(): Component {
+    return { run: (signal) => runReconciler((tx) => new ReleaseWatch(this.#deps, tx), this.#deps, signal) };
   }
 
   /** The component that records single changes and revisions, and rolls failed deployments back. */

@@ -25,5 +25,6 @@ export type { RollbackChanges } from './history/stack-revision.js';
 export { itemName, itemsToWrite } from './items.js';
 export { judgeDeployment } from './judge.js';
 export { lossesOfPlan, planStack, refusalOf } from './plan-stack.js';
+export { RELEASES, updateHoldOf } from './releases/effects.js';
 export { hasSameLabels, networkObstacle } from './write-network.js';
 export { desiredServiceOf } from './write-service.js';

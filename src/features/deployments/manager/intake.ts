@@ -20,7 +20,7 @@ import type { StackAutomation } from './deps.js';
 import { TOO_LARGE_REMEDY } from './history/rollback-checks.js';
 import { deployedService, digestOf } from './history/stack-deployments.js';
 import { RollbackRefused } from './history/stack-rollback.js';
-import { finishWriting, recordCurrentRevision, startWriting } from './history/whole-deployments.js';
+import { recordCurrentRevision, startWriting } from './history/whole-deployments.js';
 import {
   deploymentsOf,
   isFinished,
@@ -36,7 +36,7 @@ import { basisIn } from './basis.js';
 import { rollBackTo } from './history/stack-requests.js';
 import { itemsToWrite, removalOf, undeclared } from './items.js';
 import { checkTakeOver } from './left-waiting.js';
-import { splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
+import { beginToRun, splitIntoParts, storePart, writeItems, type WriteDeps } from './parts.js';
 import { writePreview } from './write-item.js';
 
 const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
@@ -99,7 +99,7 @@ export class Intake {
     await this.#forgetRemovedStack(request, signal);
     try {
       return await this.#accept(request, DEPLOY, signal, (tx, begun) =>
-        this.#finish(tx, writeItems(tx, begun, itemsIn(tx), this.deps)),
+        beginToRun(tx, writeItems(tx, begun, itemsIn(tx), this.deps), this.deps),
       );
     } catch (error) {
       if (!isTooLarge(error)) throw error;
@@ -139,7 +139,7 @@ export class Intake {
           removals = items;
           return writeItems(tx, begun, items, this.deps);
         });
-        return this.#finish(tx, restored);
+        return beginToRun(tx, restored, this.deps);
       });
     } catch (error) {
       if (!isTooLarge(error)) throw error;
@@ -273,9 +273,5 @@ export class Intake {
       return { case: 'accepted', value: write(tx, begun) };
     });
     return orAborted(decided, signal);
-  }
-
-  #finish(tx: WriteTransaction, deployment: Deployment): Deployment {
-    return finishWriting(tx, deployment, { random: this.deps.random, nowMs: this.deps.clock.nowMs() });
   }
 }

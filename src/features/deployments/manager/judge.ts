@@ -9,6 +9,7 @@ import {
 import { SECOND_MS } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { lacksNode, stackSettings } from '../../stacks/model/index.js';
+import { judgeReleases } from './judge-releases.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
@@ -27,7 +28,7 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
     startedMs: msFromTimestamp(deployment.startedAt),
     goesBack: stackSettings(current)?.goesBack === true,
   };
-  const judged = deployment.services.map((entry) => judgeService(entry, snapshot, context));
+  const judged = judgeReleases(deployment.services.map((entry) => judgeService(entry, snapshot, context)));
   // A service that waits for a node that is down counts as done only once all others are done, because they may depend
   // on it. Until then it is stalled.
   const areAllDone = judged.every(({ state }) => state === DONE);

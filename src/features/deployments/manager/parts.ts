@@ -19,6 +19,7 @@ import { finishWriting } from './history/whole-deployments.js';
 import { putDeployment } from '../../stacks/model/index.js';
 import type { PermitsOf } from './deps.js';
 import { itemName, successorsIn } from './items.js';
+import { withReleases, type Traffic } from './releases/begin.js';
 import { writeItem } from './write-item.js';
 
 // A deployment that is too large for one transaction is first stored in parts, so that any leader can finish it. Each
@@ -40,6 +41,8 @@ const PART_BYTES_MAX = 512 * 2 ** 10;
 
 export interface WriteDeps extends ChangeContext {
   readonly permitsOf: PermitsOf;
+  /** What the proxy sees of services. It is built after this feature. */
+  readonly traffic?: () => Traffic;
 }
 
 /**
@@ -110,7 +113,7 @@ export function storePart(
 /** Writes the next part. After the last one, the deployment begins to run. */
 export function writeNextPart(tx: WriteTransaction, deployment: Deployment, deps: WriteDeps): void {
   const { order, parts, partsWritten } = deployment;
-  if (partsWritten >= parts) return void finishWriting(tx, deployment, { ...deps, nowMs: deps.clock.nowMs() });
+  if (partsWritten >= parts) return void beginToRun(tx, deployment, deps);
   const [items = [], ...later] = Array.from({ length: parts - partsWritten }, (_, step) =>
     itemsOfPart(tx, order?.id ?? '', partsWritten + step),
   );
@@ -131,4 +134,16 @@ export function orphanedParts(tx: ReadTransaction, needed: ReadonlySet<string>):
   return tx
     .find('secret', by.namePrefix(PART_PREFIX))
     .filter(({ spec }) => !needed.has(spec?.annotations?.name.split('/')[1] ?? ''));
+}
+
+/** Stores a deployment whose items are all written as RUNNING, with its releases. */
+export function beginToRun(
+  tx: WriteTransaction,
+  written: Deployment,
+  { random, clock, traffic }: WriteDeps,
+): Deployment {
+  const finished = finishWriting(tx, written, { random, nowMs: clock.nowMs() });
+  const deployment = withReleases(tx, finished, traffic?.());
+  if (deployment.services.some(({ release }) => release)) putDeployment(tx, random, deployment);
+  return deployment;
 }

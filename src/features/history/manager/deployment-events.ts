@@ -15,7 +15,14 @@ import {
 import { listOf } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { projectOf, takeovers } from '../../adoption/model/takeovers.js';
-import { allDeployments, isSingleRequest, deployedBy, isFinished } from '../../stacks/model/index.js';
+import {
+  allDeployments,
+  isSingleRequest,
+  deployedBy,
+  hasReleaseFailed,
+  isFinished,
+  releaseLines,
+} from '../../stacks/model/index.js';
 import type { TimelineEvent } from './timeline.js';
 
 /** The fields of a deployment's event that do not depend on its result. */
@@ -93,6 +100,8 @@ export function deploymentEvent(tx: ReadTransaction, deployment: Deployment): Ti
   const isGroupOfChanges = changed.length > 0 && changed.length + removed.length > 1;
   if (!isSingleRequest(deployment) && !isGroupOfChanges) return undefined;
   const name = `${NOUNS.get(origin) ?? 'update'} of ${stack}`;
+  const hasFailedLater = state === Deployment_State.SUCCEEDED && deployment.services.some(hasReleaseFailed);
+  if (hasFailedLater) return withResult(facts, name, { words: 'failed during its watch', tone: 'failed' });
   return withResult(facts, name, DEPLOYMENT_RESULTS.get(state) ?? NO_RESULT_YET);
 }
 
@@ -153,6 +162,7 @@ function detailsOf(deployment: Deployment): string {
   const failed = services.filter(({ state }) => state === DeployedService_State.FAILED).map(({ name }) => name);
   const details = [
     failed.length > 0 && `${listOf(failed)} failed`,
+    ...releaseLines({ ...deployment, services: services.filter(hasReleaseFailed) }),
     order?.commit && `commit ${order.commit}`,
     changed.length > 0 && `changes: ${listOf(changed)}`,
     removed.length > 0 && `removes: ${listOf(removed)}`,

@@ -4,6 +4,7 @@ export * from './failed-task.js';
 export * from './labels.js';
 export * from './membership.js';
 export * from './quiet.js';
+export * from './releases.js';
 export * from './revision.js';
 export * from './stack-health.js';
 export * from './stack-settings.js';

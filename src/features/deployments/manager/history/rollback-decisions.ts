@@ -2,9 +2,12 @@ import {
   createdMs,
   Deployment_Origin,
   hasRolledItselfBack,
+  imageOfSpec,
   isPaused,
   nameOf,
   PortConfig_PublishMode,
+  Release_Step,
+  type Release,
   type Service,
   type ServiceSpec,
   type TrackedService,
@@ -17,12 +20,16 @@ import { urlFailureOf } from '../../../proxy/model/site-states.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
 import { withDataOf, withDueData } from '../../../secret-versions/manager/index.js';
 import {
+  deploymentsOf,
   isSingleRequest,
   isFinished,
   pausesOnFailure,
   recoveryMs,
+  releaseOfVersion,
+  releasingDeployment,
   runningMs,
   servicesIn,
+  taskDigest,
   type StackRevision,
 } from '../../../stacks/model/index.js';
 import { isCrashing, hasUnhandledFailure, type LatestDeployment } from './stack-deployments.js';
@@ -100,6 +107,8 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
     if (restored.some((each) => isCrashing(latest, each) || recoveryMs(tx, each, nowMs) !== undefined)) continue;
     const isAdded = isDeployed(failed) && plan.kept.includes(service);
     if (isBroken(view, service) && !fixesCause && !isAdded) break;
+    if (changed.size > 0 && failsInBothVersions(view, plan))
+      return { kind: 'refuse', why: 'the old version fails too' };
     return changed.size === 0 ? { kind: 'none' } : { kind: 'go-back', target, plan };
   }
   return { kind: 'refuse', why: 'no earlier revision with that service has stayed healthy' };
@@ -156,6 +165,8 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
  */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
+  const steps = releasesIn(view, services).map(({ step }) => step);
+  if (steps.includes(Release_Step.WITHDRAWN)) return 'failed';
   if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
@@ -166,11 +177,40 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (leastMs < 0) return undefined;
   if (urlFailure === 'never-worked') return 'ran';
   const awaitsUrls = isSingleRequest(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
-  if (awaitsUrls) return 'ran';
+  if (awaitsUrls || steps.includes(Release_Step.DOUBT)) return 'ran';
   // A service that has crashed under an earlier revision has yet to prove that it has recovered.
   if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
   return isGood ? 'good' : 'ran';
+}
+
+/** The revisions from before the current one with a version whose release has failed, as when it was scaled since. */
+export function revisionsOfFailedReleases(view: StackView): readonly StackRevision[] {
+  const failed = releasesIn(view, view.services).filter(({ step }) => step === Release_Step.WITHDRAWN);
+  if (failed.length === 0) return [];
+  const first = releasingDeployment(deploymentsOf(view.tx, view.latest.stack))?.revision || Infinity;
+  const hasFailed = ({ spec }: Service): boolean =>
+    failed.some((release) => release.taskDigest === taskDigest(spec?.task));
+  return view.revisions.filter((one) => one.number >= first && one !== view.current && servicesIn(one).some(hasFailed));
+}
+
+/**
+ * Whether only URLs have failed, and have done so in the old version too. A rollback may still help if it changes a
+ * service with another image, such as the database of both.
+ */
+function failsInBothVersions(view: StackView, plan: RollbackChanges): boolean {
+  const names = new Set(failedUrls(view.latest.urls).map(({ service }) => service));
+  const failing = view.services.filter((service) => names.has(nameOf(service)));
+  const excused = releasesIn(view, failing).filter(({ haveBothFailed, failedMs }) => haveBothFailed && failedMs === 0);
+  const images = new Set(failing.map(({ spec }) => imageOfSpec(spec?.task)));
+  const changesOthers =
+    plan.created.length > 0 || plan.changed.some(({ now }) => !images.has(imageOfSpec(now.spec?.task)));
+  return failing.length > 0 && excused.length === failing.length && !changesOthers;
+}
+
+function releasesIn({ tx, latest }: StackView, services: readonly Service[]): readonly Release[] {
+  const releasing = releasingDeployment(deploymentsOf(tx, latest.stack));
+  return services.flatMap((service) => releaseOfVersion(releasing, service) ?? []);
 }
 
 function isDeployed({ changedBy }: TrackedService): boolean {

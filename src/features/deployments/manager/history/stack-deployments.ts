@@ -26,9 +26,12 @@ import type { ReadTransaction } from '../../../../store/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
 import {
+  deploymentsOf,
   failedUpdateMs,
   QUIET_MS,
   recoveryMs,
+  releaseOfVersion,
+  releasingDeployment,
   runningMs,
   specDigest,
   taskDigest,
@@ -82,6 +85,7 @@ export function withServiceUpdates(
   const current = new Map(services.map((service) => [nameOf(service), service]));
   const tracked = new Map(known.stackStatus.services.map((one) => [one.name, one]));
   const updates = updatesSince(known.stackStatus, services, nowMs);
+  const releasing = releasingDeployment(deploymentsOf(tx, known.stack));
   let latest = known;
   let { changedMs } = known.stackStatus;
   let entries = new Map(known.services.map((one) => [one.name, one]));
@@ -101,14 +105,17 @@ export function withServiceUpdates(
     // the services that start before it. A rollback of the earlier deployment then still includes this service.
     const isRetry =
       origin === NEW_DATA && old && (hasUnhandledFailure(old) || (service !== undefined && isWaiting(tx, service)));
-    const isNew = old === undefined || (isChange && !isRetry);
+    // The same holds for scaling and other single changes that keep a version whose release is still judged.
+    const isJudged = origin === UPDATES && service !== undefined && releaseOfVersion(releasing, service) !== undefined;
+    const isNew = old === undefined || (isChange && !isRetry && !isJudged);
     const { changedIn, changedBy } = isNew ? { changedIn: latest.number, changedBy: latest.origin } : old;
     const failure = old === undefined ? oldFailure(service, nowMs) : undefined;
     tracked.set(
       name,
       create(TrackedServiceSchema, { ...update, changedIn, changedBy, failure, crashes: old?.crashes ?? [] }),
     );
-    if (!isWriting) entries.set(name, entryOf(old ?? update, service, changedIn === latest.number));
+    if (!isWriting)
+      entries.set(name, entryOf(old ?? update, service, changedIn === latest.number || (isJudged && isChange)));
   }
   if (updates.length > 0 && !isWriting) latest = reopened(latest, [...entries.values()]);
   // A service stays in the status while the deployment that last changed it is in use: it is the newest deployment, or
@@ -120,7 +127,7 @@ export function withServiceUpdates(
   ]);
   const kept = [...tracked.values()]
     .filter(({ changedIn }) => deploymentsInUse.has(changedIn))
-    .map((one) => withHealth(tx, one, current.get(one.name), { latest, nowMs }));
+    .map((one) => withHealth(tx, one, current.get(one.name), { latest, releasing, nowMs }));
   return { ...latest, stackStatus: { ...latest.stackStatus, services: kept, changedMs } };
 }
 
@@ -217,16 +224,24 @@ function removal(name: string, nowMs: number): Update {
   return { name, serviceId: '', specVersion: 0n, digest: '', updatedMs: nowMs, origin: UPDATES, isChange: true };
 }
 
+interface HealthContext {
+  readonly latest: Deployment;
+  /** The deployment whose releases are in force. */
+  readonly releasing: Deployment | undefined;
+  readonly nowMs: number;
+}
+
 /** Updates a service's part of the stack's status with its current version, its failed update and its crashes. */
 function withHealth(
   tx: ReadTransaction,
   tracked: TrackedService,
   service: Service | undefined,
-  { latest, nowMs }: { readonly latest: Deployment; readonly nowMs: number },
+  { latest, releasing, nowMs }: HealthContext,
 ): TrackedService {
   if (service === undefined) return tracked;
   const version = versionOf(service);
-  const startedMs = failedUpdateMs(service) ?? failedDeploymentMs(tracked, latest);
+  const startedMs =
+    (releaseOfVersion(releasing, service)?.failedMs || failedUpdateMs(service)) ?? failedDeploymentMs(tracked, latest);
   return {
     ...tracked,
     ...version,

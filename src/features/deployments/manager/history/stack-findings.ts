@@ -1,14 +1,34 @@
-import type { Finding, StackStatus, TrackedService, WentBack } from '../../../../api/index.js';
+import {
+  joinReasons,
+  Release_Step,
+  Release_Symptom,
+  type Deployment,
+  type Finding,
+  type StackStatus,
+  type TrackedService,
+  type WentBack,
+} from '../../../../api/index.js';
 import { argv, remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { allDeployments, deploymentsOf, failedUpdateMs } from '../../../stacks/model/index.js';
+import {
+  allDeployments,
+  countsText,
+  deploymentsOf,
+  failedUpdateMs,
+  hasReleaseFailed,
+  releasedServices,
+  releaseFailureText,
+  releaseOfVersion,
+  releasingDeployment,
+  wayBackCommand,
+} from '../../../stacks/model/index.js';
 import { latestIn, standingRollback } from './deployment-records.js';
 import { REVISIONS_BYTES_MAX } from './stack-revision.js';
 
 type StackFinding = Omit<Finding, 'id' | 'severity' | 'subject'>;
 
 /**
- * The findings about stacks that have a history. A stack gets at most one, the first that applies: it cannot roll back,
+ * The findings about stacks that have a history. A stack gets at most one, the first that applies: a failed release stays, it cannot roll back,
  * it was rolled back automatically, or it is too large for revisions.
  */
 export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
@@ -16,11 +36,66 @@ export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Find
     const history = deploymentsOf(tx, stack);
     const { stackStatus } = latestIn(history, stack);
     const [stuck] = stackStatus.services.flatMap((tracked) => refusedRollbackFinding(tx, stack, tracked) ?? []);
-    const problem = stuck ?? wentBack(stack, standingRollback(history)) ?? tooLargeFinding(stack, stackStatus);
-    if (problem === undefined) return [];
+    const problem =
+      failedReleaseFinding(tx, history, stackStatus) ??
+      stuck ??
+      wentBack(stack, standingRollback(history)) ??
+      tooLargeFinding(stack, stackStatus);
+    const doubted = doubtedReleaseFindings(releasingDeployment(history));
+    if (problem === undefined) return doubted;
     const sinceMs = Math.min(problem.sinceMs, nowMs);
-    return [{ ...problem, id: `stack:${stack}`, severity: 'warning', subject: stack, stack, sinceMs }];
+    return [{ ...problem, id: `stack:${stack}`, severity: 'warning', subject: stack, stack, sinceMs }, ...doubted];
   });
+}
+
+/** The releases whose requests have got worse, and that cannot be compared with the old version. */
+function doubtedReleaseFindings(deployment: Deployment | undefined): readonly Finding[] {
+  if (deployment === undefined) return [];
+  const back = wayBackCommand(deployment);
+  return releasedServices(deployment)
+    .filter(({ release }) => release.step === Release_Step.WATCH && release.unjudged !== Release_Symptom.NO_SYMPTOM)
+    .map(({ name, serviceId, release }) => ({
+      id: `release:${name}`,
+      severity: 'warning',
+      code: 'release-doubted',
+      subject: name,
+      what: `${name} answers worse than before revision ${deployment.revision} of stack ${deployment.stack}`,
+      why: `${countsText(release, release.unjudged)}; the swarm cannot tell whether the old version would do better`,
+      ...remedy('read its log:', argv`swarmctl service logs ${name}`, back && remedy('to go back:', back)),
+      sinceMs: release.unjudgedSinceMs,
+      serviceId,
+      stack: deployment.stack,
+    }));
+}
+
+/** A release that has failed and is not rolled back, because that is unsafe or the stack's file says so. */
+function failedReleaseFinding(
+  tx: ReadTransaction,
+  history: readonly Deployment[],
+  status: StackStatus,
+): StackFinding | undefined {
+  const deployment = releasingDeployment(history);
+  for (const { name, serviceId } of releasedServices(deployment).filter(hasReleaseFailed)) {
+    const service = tx.get('service', serviceId);
+    const release = service && releaseOfVersion(deployment, service);
+    const failure = status.services.find((one) => one.name === name)?.failure;
+    if (deployment === undefined || release === undefined || failure?.isHandled !== true) continue;
+    const back = wayBackCommand(deployment);
+    return {
+      code: 'stack-cannot-go-back',
+      what: `the new version of ${name} has failed, and stack ${deployment.stack} is not rolled back`,
+      why: joinReasons(releaseFailureText(release), failure.refusal),
+      ...remedy(
+        `correct ${name} and deploy again`,
+        back && remedy('or go back:', back),
+        'to keep this version anyway:',
+        argv`swarmctl service update ${name} --force`,
+      ),
+      sinceMs: release.failedMs,
+      serviceId,
+    };
+  }
+  return undefined;
 }
 
 function refusedRollbackFinding(

@@ -4,6 +4,7 @@ import {
   hasFailed,
   isJob,
   nameOf,
+  Release_Step,
   taskReason,
   WentBackSchema,
   type Deployment,
@@ -11,14 +12,29 @@ import {
 } from '../../../../api/index.js';
 import { failedWait } from '../../../../specs/waits.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
-import { deploymentsOf, revisionsOf, servicesOfStack, type StackSettings } from '../../../stacks/model/index.js';
+import {
+  deploymentsOf,
+  releasedServices,
+  releaseFailureText,
+  releasingDeployment,
+  revisionsOf,
+  servicesOfStack,
+  type StackSettings,
+} from '../../../stacks/model/index.js';
 import { answerText, failedUrls } from '../../../proxy/model/url-checks.js';
 import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { withoutLosses } from './lossless-rollback.js';
 import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
-import { goesBackByDefault, isOnlyData, markFor, remedyFor, type StackView } from './rollback-decisions.js';
+import {
+  goesBackByDefault,
+  isOnlyData,
+  markFor,
+  remedyFor,
+  revisionsOfFailedReleases,
+  type StackView,
+} from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { keepsMigration, whyUnsafe, type IntendedRollback, type NodeAnswers } from './unsafe-rollback.js';
@@ -62,6 +78,7 @@ export function recordUpdates(
   const latest = withFailuresHandled(view.latest, isLeftAsItIs);
   storeLatest(tx, pass.deps.random, latest);
   if (view.current !== undefined && markFor(view) === 'failed') markRevision(tx, view.current, 'failed');
+  for (const revision of revisionsOfFailedReleases(view)) markRevision(tx, revision, 'failed');
   return {
     failed: latest.stackStatus.services.filter(hasUnhandledFailure).map(({ name }) => name),
     isUpdated: view.isUpdated,
@@ -203,6 +220,10 @@ function deploymentThatChanged({ tx, latest }: StackView, { changedIn }: Tracked
 }
 
 function whyFailed({ tx, services, latest }: StackView, name: string): string {
+  const release = releasedServices(releasingDeployment(deploymentsOf(tx, latest.stack))).find(
+    (entry) => entry.name === name && entry.release.step === Release_Step.WITHDRAWN,
+  )?.release;
+  if (release !== undefined) return `${name}: ${releaseFailureText(release)}`;
   const [url] = failedUrls(latest.urls);
   if (url !== undefined) return `with that deployment, ${answerText(url)}`;
   const service = services.find((each) => nameOf(each) === name);

@@ -5,6 +5,7 @@ import {
   stackOf,
   TaskState,
   taskState,
+  type Deployment,
 } from '../../../../api/index.js';
 import { errorText, MINUTE_MS, SECOND_MS, type Component, type Isolation, type Pace } from '../../../../base/index.js';
 import {
@@ -22,9 +23,11 @@ import {
   DEPLOYMENT_KIND,
   deploymentIn,
   deploymentsOf,
+  hasReleaseFailed,
   isFinished,
   Quiet,
   QUIET_MS,
+  releasedServices,
   removeDeployment,
   REVISION_KIND,
   revisionsOf,
@@ -232,8 +235,10 @@ class StackReconciler implements Reconciler {
   }
 }
 
-/** Whether a deployment has begun, has written all its items to the store, or has ended. */
+/** Whether a deployment has begun, has written all its items to the store, has ended, or has a release that has failed. */
 function hasNewState(event: ObjectEvent & { readonly table: 'resource' }): boolean {
-  const before = event.kind === 'update' ? deploymentIn(event.oldObject)?.state : undefined;
-  return deploymentIn(event.object)?.state !== before;
+  const before = event.kind === 'update' ? deploymentIn(event.oldObject) : undefined;
+  const after = deploymentIn(event.object);
+  const failures = (one: Deployment | undefined): number => releasedServices(one).filter(hasReleaseFailed).length;
+  return after?.state !== before?.state || failures(after) !== failures(before);
 }

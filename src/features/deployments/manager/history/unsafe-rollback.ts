@@ -30,6 +30,7 @@ import {
   sharesData,
   type ChangeQuestion,
 } from '../../../data/model/index.js';
+import { isDoubtful } from '../../../proxy/model/evidence.js';
 import { servicesIn, servicesOfStack, taskDigest, type StackRevision } from '../../../stacks/model/index.js';
 import { upstreamOf } from '../../../start-order/model/index.js';
 import type { RollbackChanges } from './stack-revision.js';
@@ -111,6 +112,9 @@ function whyUnfitForSchema(rollback: IntendedRollback, { earlier, now, tasks, en
   const hasCrashed = (task: Task): boolean =>
     hasFailed(task) && taskDigest(task.spec) === oldDigest && statusMs(task) >= statusMs(run);
   if (tasks.some(hasCrashed)) return `the old version of ${nameOf(now)} has crashed ${since}`;
+  const { oldVersion: { requests = 0, errors = 0 } = {}, usual } = entry?.release ?? {};
+  if (isDoubtful({ requests, bad: errors }, usual?.errorShare ?? 0))
+    return `the old version of ${nameOf(now)} has failed ${errors} of ${requests} requests ${since}`;
   return entry?.oldDigest === oldDigest ? undefined : `the old version of ${nameOf(now)} has not run ${since}`;
 }
 

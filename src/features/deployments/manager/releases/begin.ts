@@ -1,0 +1,108 @@
+import {
+  create,
+  DeployedService_Change,
+  Deployment_Origin,
+  imageOfSpec,
+  isJob,
+  Release_Step,
+  ReleaseSchema,
+  type DeployedService,
+  type Deployment,
+  type Release,
+  type RequestCounts,
+  type Service,
+} from '../../../../api/index.js';
+import { networkModeOf } from '../../../../specs/groups.js';
+import { memberOf } from '../../../../specs/members.js';
+import { replicaCountOf } from '../../../../specs/scaling.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import type { ReleaseTraffic } from '../../../proxy/manager/index.js';
+import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../proxy/model/request-counts.js';
+import { deploymentsOf, releasedServices, releasingDeployment, taskDigest } from '../../../stacks/model/index.js';
+import { upstreamOf } from '../../../start-order/model/index.js';
+import { isBusy } from './steps.js';
+import { canCompare, isOfRelease, isRouted, servingTasks } from './tasks.js';
+
+/** The rate that is assumed until a proxy has reported to a new leader. It is enough for a trial. */
+const UNKNOWN_RATE = 1;
+
+export type Traffic = Pick<ReleaseTraffic, 'requestsPerSecond' | 'lastHour' | 'take' | 'admissionOf'>;
+
+/**
+ * Gives a release to each service of a written deployment that still runs tasks of another version. A deployment that
+ * changes nothing continues the releases of the one before. Rollbacks are never judged.
+ */
+export function withReleases(tx: ReadTransaction, deployment: Deployment, traffic: Traffic | undefined): Deployment {
+  if (deployment.origin !== Deployment_Origin.DEPLOY) return deployment;
+  const repeated = repeatedDeployment(tx, deployment);
+  const earlier = new Map(releasedServices(repeated).map((entry) => [entry.serviceId, entry]));
+  const services = deployment.services.map((entry) => {
+    const service = tx.get('service', entry.serviceId);
+    if (service === undefined) return entry;
+    const { release: last, oldDigest = '' } = earlier.get(service.id) ?? {};
+    const isWatched = last?.step === Release_Step.WATCH || last?.step === Release_Step.DOUBT;
+    const begun = isWatched ? undefined : releaseOf(tx, service, deployment, traffic);
+    if (begun !== undefined) return { ...entry, release: begun };
+    return isWatched || last?.step === Release_Step.WITHDRAWN ? { ...entry, release: last, oldDigest } : entry;
+  });
+  if (repeated === undefined || !services.some(({ release }) => release)) return { ...deployment, services };
+  return { ...deployment, services, wayBack: repeated.wayBack, wayBackPrunes: repeated.wayBackPrunes };
+}
+
+/** The deployment before, if it has led to the same revision. */
+function repeatedDeployment(tx: ReadTransaction, { stack, number, revision }: Deployment): Deployment | undefined {
+  const earlier = releasingDeployment(deploymentsOf(tx, stack).filter((one) => one.number < number));
+  return earlier?.revision === revision && revision > 0 ? earlier : undefined;
+}
+
+function releaseOf(
+  tx: ReadTransaction,
+  service: Service,
+  { services }: Deployment,
+  traffic: Traffic | undefined,
+): Release | undefined {
+  // Members of a replicated group take turns by rules of their own.
+  if (isJob(service) || memberOf(service) !== undefined) return undefined;
+  if (replicaCountOf(service.spec) === 0n) return undefined;
+  const version = { taskDigest: taskDigest(service.spec?.task) };
+  if (servingTasks(tx, service).every(({ spec }) => isOfRelease(version, spec))) return undefined;
+  if (!isRouted(tx, service)) return create(ReleaseSchema, version);
+  const requestsPerSecond = traffic?.requestsPerSecond(service.id) ?? UNKNOWN_RATE;
+  const isComparable = canCompare(tx, service);
+  return create(ReleaseSchema, {
+    ...version,
+    isRouted: true,
+    isCompared: isComparable && isBusy(requestsPerSecond),
+    requestsPerSecond,
+    usual: usualOf(traffic?.lastHour(service.id) ?? noRequests()),
+    workerIds: isComparable ? workersOf(tx, service, services) : [],
+  });
+}
+
+function usualOf(counts: RequestCounts) {
+  const requests = Math.max(1, requestsIn(counts));
+  const slowSeconds = slowSecondsOf(counts);
+  const slowShare = slowerThan(counts, slowSeconds) / requests;
+  return { errorShare: counts.serverErrors / requests, slowShare, slowSeconds };
+}
+
+/**
+ * The ids of the updated services that have the same image and no host name. Nothing compares them, so they wait for
+ * this service's trial. Those that a routed service needs cannot wait.
+ */
+function workersOf(tx: ReadTransaction, routed: Service, entries: readonly DeployedService[]): string[] {
+  const updated = entries
+    .filter(({ change, isJob: isAJob }) => change === DeployedService_Change.UPDATED && !isAJob)
+    .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? []);
+  const alike = updated.filter(
+    (one) => imageOfSpec(one.spec?.task) === imageOfSpec(routed.spec?.task) && !isRouted(tx, one),
+  );
+  if (alike.length === 0) return [];
+  const needed = updated
+    .filter((one) => isRouted(tx, one))
+    .flatMap((one) => upstreamOf(one, (name) => tx.find('service', by.name(name))[0]));
+  return alike
+    .filter((one) => memberOf(one) === undefined && networkModeOf(one.spec?.task)?.kind !== 'sidecar')
+    .map(({ id }) => id)
+    .filter((id) => !needed.some(({ service }) => service?.id === id));
+}

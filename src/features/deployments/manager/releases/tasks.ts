@@ -1,0 +1,58 @@
+// The tasks of a service that has a release, and what they allow.
+import {
+  isRunnable,
+  TaskState,
+  taskState,
+  type Deployment,
+  type Release,
+  type Service,
+  type Task,
+  type TaskSpec,
+} from '../../../../api/index.js';
+import { replicaKey } from '../../../../specs/replicas.js';
+import { replicaCountOf } from '../../../../specs/scaling.js';
+import { startsFirst } from '../../../../specs/update-order.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
+import { enabledProxy, hasStickySessions, hostsOf } from '../../../proxy/model/index.js';
+import { countsTasks } from '../../../proxy/model/site-states.js';
+import { taskDigest } from '../../../stacks/model/index.js';
+
+/** A release, with the deployment and the service that it belongs to. */
+export interface Subject {
+  readonly deployment: Deployment;
+  readonly service: Service;
+  readonly release: Release;
+}
+
+export function isOfRelease(release: Pick<Release, 'taskDigest'>, spec: TaskSpec | undefined): boolean {
+  return taskDigest(spec) === release.taskDigest;
+}
+
+/** The tasks that run, and are meant to keep running. */
+export function servingTasks(tx: ReadTransaction, { id }: Service): readonly Task[] {
+  return tx.find('task', by.service(id)).filter((task) => isRunnable(task) && taskState(task) === TaskState.RUNNING);
+}
+
+/** The tasks of the new version that have crashed, or failed their health check. */
+export function failedTasks(tx: ReadTransaction, { service, release }: Subject): readonly Task[] {
+  return tx
+    .find('task', by.service(service.id))
+    .filter((task) => taskState(task) === TaskState.FAILED && isOfRelease(release, task.spec));
+}
+
+/** For a global service, that is the number of its nodes. */
+export function replicaCount(tx: ReadTransaction, service: Service): number {
+  const nodes = (): number => new Set(servingTasks(tx, service).map((task) => replicaKey(service, task))).size;
+  return Math.max(1, Number(replicaCountOf(service.spec) ?? nodes()));
+}
+
+export function isRouted(tx: ReadTransaction, { spec }: Service): boolean {
+  return hostsOf(spec).some(({ redirectTo }) => redirectTo === undefined) && enabledProxy(tx) !== undefined;
+}
+
+/** Whether both versions can serve at once, and the proxy counts the requests of each. */
+export function canCompare(tx: ReadTransaction, service: Service): boolean {
+  if (!isRouted(tx, service) || !countsTasks(tx)) return false;
+  if (replicaCount(tx, service) > 1) return true;
+  return !hasStickySessions(service.spec) && startsFirst(tx, service, servingTasks(tx, service));
+}

@@ -1,0 +1,425 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+
+import {
+  create,
+  Deployments,
+  isRunnable,
+  NAMESPACE_LABEL,
+  Release_Step,
+  ServiceSpecSchema,
+  UpdateConfig_UpdateOrder,
+  type Task,
+} from '../../../src/api/index.js';
+import { NEVER } from '../../../src/base/index.js';
+import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
+import { deploymentRow } from '../../../src/dashboard/deployments.js';
+import { MAINTENANCE_STATUS } from '../../../src/features/proxy/model/url-checks.js';
+import { deploymentsOf, releasingDeployment, revisionsOf } from '../../../src/features/stacks/model/index.js';
+import { createClient } from '../../../src/rpc/index.js';
+import { SimCluster } from '../../../src/sim/cluster.js';
+import type { SimScript } from '../../../src/sim/executor.js';
+import { SeededRandom } from '../../../src/sim/index.js';
+import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { abilityLabels, CONTAINERS_ABILITY } from '../../../src/specs/abilities.js';
+import { uptimeMs } from '../../../src/specs/replicas.js';
+import { by } from '../../../src/store/index.js';
+import { imageOf, operated } from '../harness/operated-swarm.js';
+import { SimulatedTraefik, type Answer } from './simulated-traefik.js';
+
+const { START, TRIAL, ROLLOUT, WATCH, DOUBT, WITHDRAWN, OVER } = Release_Step;
+const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
+
+const TICK_MS = 100;
+const GOOD: Answer = { status: 200 };
+const ERROR: Answer = { status: 500 };
+const COUNTS = /\d+ of \d+ requests failed in the new version, \d+ of \d+ in the old/;
+const PAUSES = { 'com.swarmkit.stack.on-failure': 'pause' };
+
+afterEach(() => void vi.restoreAllMocks());
+
+interface Shop {
+  readonly replicas?: number;
+  readonly managers?: number;
+  readonly rate?: number;
+  readonly hasMigration?: boolean;
+  readonly order?: UpdateConfig_UpdateOrder;
+  readonly labels?: Readonly<Record<string, string>>;
+}
+
+function itemsOf(image: string, { replicas = 1, order = START_FIRST, labels, hasMigration }: Shop) {
+  const item = (name: string, container: object, count: number, own = {}, update = {}) => {
+    const spec = create(ServiceSpecSchema, {
+      annotations: { name, labels: { [NAMESPACE_LABEL]: 'shop', ...own } },
+      mode: { case: 'replicated', value: { replicas: BigInt(count) } },
+      task: { runtime: { case: 'container', value: container } },
+      update: { parallelism: 1n, ...update },
+      rollback: { parallelism: 1n, ...update },
+    });
+    return { object: { case: 'service', value: spec } } as const;
+  };
+  const migration = create(ServiceSpecSchema, {
+    annotations: { name: 'shop_migrate', labels: { [NAMESPACE_LABEL]: 'shop' } },
+    mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } },
+    task: { runtime: { case: 'container', value: { image } } },
+  });
+  const after = hasMigration && { 'com.swarmkit.after': 'migrate' };
+  return [
+    ...(hasMigration ? [{ object: { case: 'service', value: migration } } as const] : []),
+    item('shop_db', { image: 'redis' }, 1),
+    item('shop_web', { image }, replicas, { 'com.swarmkit.host': 'shop.test', ...after, ...labels }, { order }),
+    item('shop_worker', { image }, 1),
+  ];
+}
+
+/** A shop that has served `web:1` for a minute. Clients send requests whenever time passes. */
+async function begin(shop: Shop = {}) {
+  const { managers = 1, rate = 10 } = shop;
+  const random = new SeededRandom(1);
+  const seen = { isOpen: false, failed: 0, started: [] as string[] };
+  const app = {
+    ofNew: (_task: Task, _isCheck: boolean): Answer => GOOD,
+    ofOld: (): Answer => GOOD,
+    script: (_task: Task): SimScript => ({}),
+  };
+  const script = (task: Task): SimScript => ({
+    startMs: 1_000,
+    shutdownMs: 500,
+    ...(task.jobIteration && { runMs: 1_000 }),
+    logs: ['TypeError in cart.js'],
+    onStart: () => seen.started.push(`${task.serviceAnnotations?.name} ${imageOf(task.spec)}`),
+    ...app.script(task),
+  });
+  const cluster = new SimCluster({ seed: 1, script });
+  const traefik = new SimulatedTraefik(cluster);
+  traefik.application = (task, isCheck) => (imageOf(task.spec) === 'web:1' ? app.ofOld() : app.ofNew(task, isCheck));
+  for (let at = 0; at < managers; at++) {
+    const machine = at === 0 ? cluster.addManager() : cluster.addPeerManager();
+    Object.assign(machine.executor.description.engine ?? {}, { labels: abilityLabels([CONTAINERS_ABILITY]) });
+    await cluster.wait(machine.life?.node.ready ?? Promise.resolve());
+  }
+  const socket = () => cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
+  const shell = Object.assign(new TestWorld(), { clock: cluster.clock });
+  const until = async (isDone: () => boolean, limitMs = 1_200_000): Promise<void> => {
+    for (let leftMs = limitMs; !isDone(); leftMs -= TICK_MS) {
+      expect(leftMs).toBeGreaterThan(0);
+      const count = seen.isOpen ? Math.floor((rate * TICK_MS) / 1_000 + random.float()) : 0;
+      for (let sent = 0; sent < count; sent++) if (traefik.request('shop.test').status >= 500) seen.failed++;
+      await cluster.step(TICK_MS);
+    }
+  };
+  const pass = (ms: number): Promise<void> => {
+    const endMs = cluster.clock.monotonicMs() + ms;
+    return until(() => cluster.clock.monotonicMs() >= endMs);
+  };
+  const settled = async <T>(work: Promise<T>): Promise<T> => {
+    let isSettled = false;
+    void Promise.allSettled([work]).then(() => (isSettled = true));
+    await until(() => isSettled);
+    return work;
+  };
+  const run = (command: string) => settled(Object.assign(shell, { channel: socket() }).run(command));
+  const submit = (image: string) => {
+    const order = { id: `order${cluster.store.version}`, account: 'ci' };
+    const requests = ReadableStream.from([{ stack: 'shop', order, declared: { items: itemsOf(image, shop) } }]);
+    return settled(createClient(Deployments, socket()).deployStack(requests, { signal: NEVER }));
+  };
+  const deploy = (image: string) => submit(image).then(() => run('stack follow shop'));
+  const tasksOf = (name: string): readonly Task[] =>
+    cluster
+      .view((tx) => tx.find('task', by.service(tx.find('service', by.name(name))[0]?.id ?? '')))
+      .filter(isRunnable);
+  const images = (name = 'shop_web'): string =>
+    tasksOf(name)
+      .map(({ spec }) => imageOf(spec))
+      .sort()
+      .join(' ');
+  const record = () => cluster.view((tx) => releasingDeployment(deploymentsOf(tx, 'shop')));
+  const release = () => record()?.services.find(({ name }) => name === 'shop_web')?.release;
+  const reach = (step: Release_Step) => until(() => release()?.step === step);
+  const findings = async () =>
+    (await operated(cluster).findings(cluster.manager)).filter(({ code }) =>
+      /^(deployment|stack|release|replica)-/.test(code),
+    );
+  const revisions = () => cluster.view((tx) => revisionsOf(tx, 'shop')).map(({ state }) => state);
+  const failsAThird = (): Answer => (random.float() < 1 / 3 ? ERROR : GOOD);
+  const kill = (task: Task | undefined): void => {
+    for (const { executor } of cluster.machines.values()) executor.lose(task?.id ?? '');
+  };
+  const killLeader = async (): Promise<void> => {
+    const { manager } = cluster;
+    cluster.crash(manager, 'process');
+    await until(() => cluster.leader !== undefined);
+    cluster.start(manager);
+  };
+  await run('proxy enable --acme-directory none');
+  await deploy('web:1');
+  seen.isOpen = true;
+  await pass(60_000);
+  seen.started.length = 0;
+  const looks = { tasksOf, images, record, release, findings, revisions };
+  return { ...looks, cluster, app, seen, until, pass, reach, run, submit, deploy, failsAThird, kill, killLeader };
+}
+
+const times = (count: number, image: string): string => Array.from({ length: count }, () => image).join(' ');
+
+describe.each([1, 3])('with %d replicas', (replicas) => {
+  it('a release that fails a third of the requests is undone, with the same counts everywhere', async () => {
+    const { app, seen, deploy, run, images, record, findings, revisions, failsAThird } = await begin({
+      replicas,
+      rate: 30,
+    });
+    app.ofNew = failsAThird;
+    const { code, err } = await deploy('web:2');
+    const [counts = 'no counts'] = COUNTS.exec(err) ?? [];
+    expect(err).toMatch(/web: \d+ of \d+ requests failed[^]*TypeError in cart.js[^]*shop is back on revision 1/);
+    expect([code, images(), images('shop_worker')]).toEqual([1, times(replicas, 'web:1'), 'web:1']);
+    expect(seen.started).toEqual(['shop_web web:2']);
+    expect(seen.failed).toBeLessThan(30);
+    expect(revisions().slice(0, 2)).toEqual(['good', 'failed']);
+    expect((await run('stack history shop')).err).toContain(`revision 2, shop_web: ${counts}`);
+    expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringContaining(counts) }]);
+    const deployment = record();
+    expect(deployment && deploymentRow(deployment).services).toContainEqual(
+      expect.objectContaining({ reason: counts }),
+    );
+  });
+
+  it('a sound release fails no request, and its watch ends', async () => {
+    const { seen, deploy, images, reach, release, revisions } = await begin({ replicas, rate: 2 });
+    const { code, err } = await deploy('web:2');
+    expect([code, images(), images('shop_worker')]).toEqual([0, times(replicas, 'web:2'), 'web:2']);
+    expect(err).toMatch(/web: not judged: \d+ requests?; watched until .*\d\d:\d\d/);
+    await reach(OVER);
+    expect(release()).toMatchObject({ doubts: [], newVersion: { errors: 0 } });
+    expect([seen.failed, revisions()]).toEqual([0, ['good', 'good']]);
+  });
+
+  it('a release whose URL fails gets no request', async () => {
+    const { app, seen, deploy, images } = await begin({ replicas });
+    app.ofNew = () => ERROR;
+    const { err } = await deploy('web:2');
+    expect(err).toMatch(/shop.test answers 500 in the new version, but works in the old[^]*back on revision 1/);
+    expect([seen.failed, images()]).toEqual([0, times(replicas, 'web:1')]);
+  });
+
+  it.each([
+    ['fail', (failsAThird: () => Answer) => failsAThird, COUNTS],
+    ['are slow', () => () => ({ status: 200, seconds: 3 }), /requests took over 1 s in the new version, 0 of/],
+  ])('a release is undone if its requests %s after the command has returned', async (_how, answers, why) => {
+    const { app, seen, deploy, images, until, pass, findings, revisions, failsAThird } = await begin({ replicas });
+    expect(await deploy('web:2')).toMatchObject({ code: 0 });
+    await pass(120_000);
+    app.ofNew = answers(failsAThird);
+    await until(() => images() === times(replicas, 'web:1'), 120_000);
+    await pass(60_000);
+    expect([images('shop_worker'), revisions()]).toEqual(['web:1', ['good', 'failed', 'good']]);
+    expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringMatching(why) }]);
+    expect(seen.failed).toBeLessThan(150);
+  });
+
+  it.each([START, TRIAL, WATCH])('an outage of both versions from step %d undoes nothing', async (step) => {
+    const { app, submit, images, reach, pass, release, findings } = await begin({ replicas });
+    await submit('web:2');
+    await reach(step);
+    Object.assign(app, { ofNew: () => ERROR, ofOld: () => ERROR });
+    await pass(200_000);
+    Object.assign(app, { ofNew: () => GOOD, ofOld: () => GOOD });
+    await pass(120_000);
+    expect([images(), release()?.step, await findings()]).toEqual([times(replicas, 'web:2'), WATCH, []]);
+  });
+});
+
+it('compares nothing without traffic, and keeps the old task at most 3 s longer with it', async () => {
+  const durationAt = async (rate: number): Promise<number> => {
+    const { cluster, submit, until, images, release } = await begin({ rate });
+    const startMs = cluster.clock.monotonicMs();
+    await submit('web:2');
+    await until(() => images() === 'web:2');
+    expect(release()?.isCompared).toBe(rate > 0);
+    return cluster.clock.monotonicMs() - startMs;
+  };
+  const quietMs = await durationAt(0);
+  expect((await durationAt(10)) - quietMs).toBeLessThanOrEqual(3_000);
+});
+
+it('does not wait for requests that have stopped', async () => {
+  const { cluster, seen, submit, reach } = await begin();
+  await submit('web:2');
+  seen.isOpen = false;
+  await reach(TRIAL);
+  const startMs = cluster.clock.monotonicMs();
+  await reach(WATCH);
+  expect(cluster.clock.monotonicMs() - startMs).toBeLessThan(3_000);
+});
+
+it('fails no request for a new version that needs time after it listens', async () => {
+  const { cluster, app, seen, deploy, images } = await begin({ replicas: 3 });
+  app.ofNew = (task) => (uptimeMs(task, cluster.clock.nowMs()) < 20_000 ? { status: 503 } : GOOD);
+  expect(await deploy('web:2')).toMatchObject({ code: 0 });
+  expect([seen.failed, images()]).toEqual([0, times(3, 'web:2')]);
+});
+
+it('does not return to a version that fails requests since the migration', async () => {
+  const { app, deploy, images, failsAThird } = await begin({ rate: 100, hasMigration: true });
+  let count = 0;
+  app.ofOld = () => (++count % 15 === 0 ? ERROR : GOOD);
+  app.ofNew = (_task, isCheck) => (isCheck || failsAThird() === ERROR ? GOOD : ERROR);
+  expect((await deploy('web:2')).err).toMatch(/not rolled back: the old version of web has failed \d+ of \d+ requests/);
+  expect(images()).toBe('web:1 web:2');
+});
+
+it('compares replicas that stop first', async () => {
+  const { app, seen, deploy, images, failsAThird } = await begin({ replicas: 3, rate: 30, order: STOP_FIRST });
+  app.ofNew = failsAThird;
+  expect((await deploy('web:2')).err).toMatch(COUNTS);
+  expect([images(), seen.started]).toEqual([times(3, 'web:1'), ['shop_web web:2', 'shop_web web:1']]);
+});
+
+it('does not count maintenance pages', async () => {
+  const { app, deploy, images, pass, release } = await begin();
+  app.ofNew = () => ({ status: MAINTENANCE_STATUS });
+  expect(await deploy('web:2')).toMatchObject({ code: 0 });
+  await pass(120_000);
+  expect([images(), release()?.doubts]).toEqual(['web:2', []]);
+});
+
+it.each([
+  ['scaling', 'service scale shop_web=2', 2],
+  ['a deployment that changes nothing', '', 1],
+])('goes on watching after %s', async (_what, command, replicas) => {
+  const { app, deploy, run, images, pass, failsAThird } = await begin();
+  await deploy('web:2');
+  await (command === '' ? deploy('web:2') : run(command));
+  await pass(60_000);
+  app.ofNew = failsAThird;
+  await pass(120_000);
+  expect([images(), images('shop_worker')]).toEqual([times(replicas, 'web:1'), 'web:1']);
+});
+
+describe('with failure_action: pause', () => {
+  it('a bad release stops, gets no requests, and alerts', async () => {
+    const { app, seen, deploy, images, pass, findings, failsAThird } = await begin({ rate: 30, labels: PAUSES });
+    app.ofNew = failsAThird;
+    expect(await deploy('web:2')).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('stack rollback shop --to 1'),
+    });
+    await pass(2_000);
+    const { failed } = seen;
+    await pass(60_000);
+    expect([seen.failed, images(), images('shop_worker')]).toEqual([failed, 'web:1 web:2', 'web:1']);
+    expect(await findings()).toMatchObject([{ why: expect.stringMatching(COUNTS) }]);
+    expect(await deploy('web:2')).toMatchObject({ code: 1 });
+    app.ofNew = () => GOOD;
+    expect(await deploy('web:3')).toMatchObject({ code: 0 });
+    expect([images(), images('shop_worker'), await findings()]).toEqual(['web:3', 'web:3', []]);
+  });
+
+  it('a version that has failed is rolled out by force', async () => {
+    const { app, deploy, run, pass, images, failsAThird } = await begin({ rate: 30, labels: PAUSES });
+    app.ofNew = failsAThird;
+    await deploy('web:2');
+    expect(await run('service update shop_web --force')).toMatchObject({ code: 0 });
+    await pass(30_000);
+    expect([images(), images('shop_worker')]).toEqual(['web:2', 'web:2']);
+  });
+
+  it('later errors start no old task and blame no replica, but alert until they end', async () => {
+    const { app, seen, deploy, pass, findings, release, failsAThird } = await begin({
+      replicas: 3,
+      rate: 2,
+      labels: PAUSES,
+    });
+    await deploy('web:2');
+    app.ofNew = failsAThird;
+    await pass(1_000_000);
+    expect(seen.started).not.toContain('shop_web web:1');
+    for (let look = 0; look < 10; look++) {
+      await pass(15_000);
+      expect(await findings()).toMatchObject([{ code: 'release-doubted', why: expect.stringMatching(COUNTS) }]);
+    }
+    app.ofNew = () => GOOD;
+    await pass(240_000);
+    expect([await findings(), release()?.step]).toEqual([[], OVER]);
+  });
+});
+
+describe('crashes during the watch', () => {
+  const crashing = (name: string, image?: string) => (task: Task) =>
+    task.serviceAnnotations?.name === name && imageOf(task.spec) === (image ?? imageOf(task.spec))
+      ? { runMs: 15_000, exitCode: 1 }
+      : {};
+
+  it.each(['shop_web', 'shop_worker'])('of %s undo the release', async (name) => {
+    const { app, deploy, images, pass, findings } = await begin({ rate: 0 });
+    app.script = crashing(name, 'web:2');
+    expect(await deploy('web:2')).toMatchObject({ code: 0 });
+    await pass(240_000);
+    expect([images(), images('shop_worker')]).toEqual(['web:1', 'web:1']);
+    expect(await findings()).toMatchObject([
+      { why: expect.stringContaining(`${name}: the new version keeps crashing`) },
+    ]);
+  });
+
+  it('undo nothing if the old version crashes too', async () => {
+    const { app, deploy, images, pass, release } = await begin({ rate: 0 });
+    app.script = crashing('shop_web');
+    await deploy('web:2');
+    await pass(600_000);
+    expect([images(), release()?.failure]).toEqual(['web:2', 0]);
+  });
+
+  it('undo nothing while the database is down', async () => {
+    const { app, deploy, images, pass, tasksOf, kill } = await begin({ rate: 0 });
+    await deploy('web:2');
+    await pass(10_000);
+    app.script = (task) => (task.serviceAnnotations?.name === 'shop_web' ? {} : { runMs: 2_000, exitCode: 1 });
+    for (const name of ['shop_db', 'shop_worker']) kill(tasksOf(name)[0]);
+    await pass(240_000);
+    expect(images('shop_worker')).toBe('web:2');
+  });
+});
+
+describe.each([
+  ['sound', 'web:2', [START, TRIAL, ROLLOUT, WATCH]],
+  ['bad', 'web:1', [START, TRIAL, WITHDRAWN]],
+  ['bad later', 'web:1', [DOUBT, WITHDRAWN]],
+] as const)('a release that is %s', (kind, image, steps) => {
+  const cases = steps.flatMap((step) =>
+    (['the leader', 'web:1', 'web:2'] as const).map((victim) => [victim, Release_Step[step], step] as const),
+  );
+  it.each(cases)('ends in one version if %s is killed in the step %s', async (victim, _name, step) => {
+    const managers = victim === 'the leader' ? 3 : 1;
+    const world = await begin({ replicas: 3, managers });
+    const { app, submit, reach, pass, images, tasksOf, failsAThird, kill } = world;
+    if (kind === 'bad') app.ofNew = failsAThird;
+    await submit('web:2');
+    if (kind === 'bad later') {
+      await reach(WATCH);
+      app.ofNew = failsAThird;
+    }
+    await reach(step);
+    if (step === DOUBT) await pass(3_000);
+    if (victim === 'the leader') await world.killLeader();
+    else kill(tasksOf('shop_web').find(({ spec }) => imageOf(spec) === victim));
+    await pass(200_000);
+    // A new task that is killed while its update is monitored fails the deployment, as any crash does.
+    const [first = ''] = victim === 'web:2' && kind === 'sound' ? images().split(' ') : [image];
+    expect([images(), images('shop_worker')]).toEqual([times(3, first), first]);
+  });
+});
+
+it.each(['the leader', 'an old task'])('leaves one new task if %s is killed during a hold', async (victim) => {
+  const world = await begin({ replicas: 3, managers: 3, rate: 30 });
+  const { app, seen, submit, until, pass, release, images, tasksOf, failsAThird, kill } = world;
+  app.ofNew = failsAThird;
+  await submit('web:2');
+  await until(() => release()?.isHeld === true);
+  if (victim === 'the leader') await world.killLeader();
+  else kill(tasksOf('shop_web').findLast(({ spec, slot }) => imageOf(spec) === 'web:1' && slot === 3n));
+  await pass(120_000);
+  expect([images(), seen.started.filter((one) => one.endsWith('web:2'))]).toEqual([
+    times(3, 'web:1'),
+    ['shop_web web:2'],
+  ]);
+});
