@@ -3,7 +3,7 @@ import { instantOf, type Clock, type Instant, type Pace } from '../../../base/in
 import type { Store } from '../../../store/index.js';
 import { keyPrefix, pagesOf } from './history-file.js';
 import { serviceAndStackOf } from './subjects.js';
-import type { Timeline, TimelineEvent } from './timeline.js';
+import { withTexts, type Timeline, type TimelineEvent } from './timeline.js';
 
 /**
  * A manager that begins to record closes no entry for this long. It must hear from the nodes before it can know that a
@@ -50,7 +50,7 @@ export class FindingRecorder {
     const findings = list.filter(({ severity, code }) => severity !== 'note' && !OUTAGE_CODES.includes(code));
     const ongoing = await this.deps.timeline.ongoing(pace);
     const now = instantOf(this.deps.clock);
-    const recorded = await this.#closeEnded(ongoing, findings, now, pace);
+    const recorded = await this.#updateOngoing(ongoing, findings, now, pace);
 
     const ongoingIds = new Set(ongoing.map(({ findingId }) => findingId));
     const unrecorded = findings.slice(0, FINDINGS_MAX).filter((finding) => !recorded.has(finding));
@@ -63,8 +63,8 @@ export class FindingRecorder {
     }
   }
 
-  /** Closes the entries whose findings are gone. Returns the findings that have an entry. */
-  async #closeEnded(
+  /** Closes the entries whose findings are gone, and renews the texts of the others. Returns their findings. */
+  async #updateOngoing(
     ongoing: readonly TimelineEntry[],
     findings: readonly Finding[],
     now: Instant,
@@ -76,20 +76,22 @@ export class FindingRecorder {
     const isWarm = now.monotonicMs >= this.#warmUpEndMs;
     const recorded = new Set<Finding>();
     const missingSince = new Map<string, Instant>();
-    const closed: TimelineEntry[] = [];
+    const changed: TimelineEntry[] = [];
     for (const entry of ongoing) {
       const finding = byId.get(entry.findingId);
       if (finding !== undefined && entry.id.startsWith(keyPrefix(topicOf(finding)))) {
         recorded.add(finding);
+        const reworded = withTexts(entry, finding);
+        if (reworded !== entry) changed.push(reworded);
       } else if (!coveredIds.has(entry.findingId)) {
         const since = this.#missingSince.get(entry.id) ?? now;
         missingSince.set(entry.id, since);
-        if (isWarm) closed.push({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, since.nowMs) });
+        if (isWarm) changed.push({ ...entry, isOngoing: false, endMs: Math.max(entry.startMs, since.nowMs) });
       }
       if (pace.isDue()) await pace.rest();
     }
     this.#missingSince = missingSince;
-    for (const page of pagesOf(closed)) await this.deps.timeline.put(page);
+    for (const page of pagesOf(changed)) await this.deps.timeline.put(page);
     return recorded;
   }
 

@@ -116,6 +116,12 @@ export class Timeline {
   }
 }
 
+/** The entry with these texts. It is the same object if it has them already. */
+export function withTexts(entry: TimelineEntry, texts: Pick<TimelineEntry, 'what' | 'why'>): TimelineEntry {
+  const [what, why] = [storedText(texts.what), storedText(texts.why)];
+  return what === entry.what && why === entry.why ? entry : { ...entry, what, why };
+}
+
 function recordFieldsOf(entry: TimelineEntry): Omit<HistoryRecord, '$typeName' | 'version'> {
   return {
     series: SERIES,
