@@ -33,7 +33,7 @@ import {
   objectsIn,
 } from '../../../specs/member-health.js';
 import { memberInTheWay } from '../../../specs/member-waits.js';
-import { MEMBER_OF_LABEL } from '../../../specs/labels.js';
+import { MEMBER_OF_LABEL, movedFrom } from '../../../specs/labels.js';
 import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
 import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
@@ -305,16 +305,20 @@ function pausedUpdate(facts: ServiceFacts): Problem | undefined {
 }
 
 /**
- * Reports an update whose new task has no node. With `start-first` the old tasks keep running, so no replica is
+ * Reports an update or a drain whose new task has no node. With `start-first` the old tasks keep running, so no replica is
  * missing.
  */
 function waitingUpdate(facts: ServiceFacts): Problem | undefined {
   const task = unplaced(facts);
   if (task === undefined) return undefined;
-  const name = nameOf(facts.service);
+  const { tx, service } = facts;
+  const name = nameOf(service);
+  const problem = { code: 'update-waits', sinceMs: createdMs(task), ...causeIn(task, facts) } as const;
+  const left = tx.get('node', tx.get('task', movedFrom(task) ?? '')?.nodeId ?? '');
+  if (left !== undefined) return { ...problem, what: `${name} cannot leave node ${nodeName(left)}` };
   const what =
     taskWait(task) === undefined ? `the update of ${name} cannot be scheduled` : `${name} cannot be scheduled`;
-  return { code: 'update-waits', what, sinceMs: createdMs(task), ...causeIn(task, facts) };
+  return { ...problem, what };
 }
 
 function rolledBack(facts: ServiceFacts): Problem | undefined {
