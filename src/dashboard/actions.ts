@@ -12,16 +12,20 @@ import { checkServiceChange } from '../features/deployments/client/service-check
 import { specChanges } from '../features/explain/manager/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { activatedNode, drainedNode, safelyDrainedNode } from '../features/rebalance/model/index.js';
+import { mayRunOn } from '../specs/constraints.js';
+import { withoutPins } from '../specs/data-pin.js';
 import { loseFlag, lossIds } from '../specs/losses.js';
+import { isStopped } from '../specs/stops.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planTest, startTest } from './backups.js';
 import { planRun, startRun } from './cron-jobs.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
+import type { NodeRow, TaskRow } from './model/rows.js';
 import { isLive } from './model/task-kind.js';
 import { count, names, withSocket } from './model/text.js';
 import { taskLabel } from './model/verdict.js';
-import { changeStep, planSteps, rebalanceSteps } from './plan-steps.js';
+import { changeStep, planSteps, rebalanceSteps, shortened } from './plan-steps.js';
 import { planStackRollback, rollbackDoubts, rollStackBack } from './stacks.js';
 import { isStopAction, performStop, planStop, type StopAction } from './stops.js';
 
@@ -149,12 +153,19 @@ async function planService(action: ServiceAction, context: ActionContext): Promi
       ...base,
       command: ourCommand(action, name, context) + loseFlag(ids),
       ...(ids.length > 0 && { losses: ids }),
-      steps: planSteps(plan, name, fields),
+      steps:
+        action.kind === 'scale' && isStopped(service)
+          ? [staysStopped(name, action.replicas)]
+          : planSteps(plan, name, fields),
       warnings: doubts,
     };
   }
   const warnings = [...doubts, 'the leader is a stock engine: it cannot tell which nodes the tasks would go to'];
   return { ...base, command: dockerCommand(action, name), steps: [...fields, roughly(action, service)], warnings };
+}
+
+function staysStopped(name: string, replicas: number): string {
+  return `no task starts now: ${name} stays stopped, and gets ${count(replicas, 'task')} when you start it`;
 }
 
 async function planNode(action: NodeAction, context: ActionContext): Promise<Plan> {
@@ -172,8 +183,32 @@ async function planNode(action: NodeAction, context: ActionContext): Promise<Pla
     return { ...base, command, steps: ['the node gets new tasks again; none moves'], warnings: [] };
   const order = isOurs ? 'replacements start elsewhere first' : 'they stop at once, and replacements start elsewhere';
   const steps = tasks.length === 0 ? ['no task runs there'] : [`${count(tasks.length, 'task')}: ${labels}`, order];
-  const isLast = others.length === 0 && tasks.length > 0;
-  return { ...base, command, steps, warnings: isLast ? ['no other node takes tasks: they will wait'] : [] };
+  if (tasks.length === 0) return { ...base, command, steps, warnings: [] };
+  if (others.length === 0) return { ...base, command, steps, warnings: ['no other node takes tasks: they will wait'] };
+  const outcome = isOurs ? 'the drain waits until one does' : 'it stays down until one does';
+  const warnings = (await tiedServices(tasks, others, context)).map(({ spec }) => {
+    const constraints = withoutPins(spec?.task?.placement?.constraints ?? []).join(', ');
+    return `no other active node meets the constraints of ${spec?.annotations?.name} (${constraints}): ${outcome}`;
+  });
+  return { ...base, command, steps, warnings: shortened(warnings) };
+}
+
+/** The replicated services of these tasks whose constraints none of the other nodes meets. */
+async function tiedServices(
+  tasks: readonly TaskRow[],
+  others: readonly NodeRow[],
+  context: ActionContext,
+): Promise<readonly Service[]> {
+  const filters = { idPrefixes: [...new Set(tasks.map(({ service }) => service))] };
+  const otherIds = new Set(others.map(({ id }) => id));
+  return context.manager.unmasked(async ({ control }) => {
+    const { services } = await control.listServices({ filters }, callOf(context));
+    const nodes = (await control.listNodes({}, callOf(context))).nodes.filter(({ id }) => otherIds.has(id));
+    return services.filter(({ spec }) => {
+      const constraints = withoutPins(spec?.task?.placement?.constraints ?? []);
+      return spec?.mode.case === 'replicated' && !nodes.some((node) => mayRunOn(node, constraints));
+    });
+  });
 }
 
 async function planRebalance(context: ActionContext): Promise<Plan> {

@@ -1,8 +1,9 @@
-import type { TimelineEntry } from '../api/index.js';
+import type { ReadTimelineResponse, TimelineEntry } from '../api/index.js';
 import { invalid, type Clock } from '../base/index.js';
 import { logPeriodOf, RANGE_NAMES, startOf, type Range } from '../features/history/model/ranges.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
 import { callOf } from './manager.js';
+import { fits, isEmpty, parseFilter, type Filter } from './model/filter.js';
 import { pastLogsHref, type HistoryList, type HistoryRow } from './model/history.js';
 import { hasRight } from './model/roles.js';
 import { stackHref } from './model/route.js';
@@ -15,6 +16,10 @@ import type { RequestContext } from './permissions.js';
 /** As many as a table shows with their whole texts. */
 const ROWS_MAX = 500;
 
+/** A filter searches so many of the newest entries. The manager goes through the whole period for each page. */
+const SEARCHED_AT_ONCE = 2_000;
+const SEARCHED_PAGES_MAX = 5;
+
 const TONES = ['ok', 'warning', 'failed'] as const;
 
 export interface HistoryContext extends RequestContext {
@@ -23,7 +28,10 @@ export interface HistoryContext extends RequestContext {
   readonly clock: Clock;
 }
 
-/** The entries that the query asks for: of a `range` or from `since`, up to `until`, about all or one subject. */
+/**
+ * The entries that the query asks for: of a `range` or from `since`, up to `until`, about all or one subject,
+ * and matching a `filter`.
+ */
 export async function historyList(context: HistoryContext, kinds: string[] = []): Promise<HistoryList> {
   const { request, session, manager, feed, clock } = context;
   const { query } = request;
@@ -34,20 +42,40 @@ export async function historyList(context: HistoryContext, kinds: string[] = [])
   const stacks = new Map([...feed.swarm.services.values()].map(({ name, stack = '' }) => [name, stack]));
   const stack = stacks.get(subject.service) ?? subject.stack;
   const isRestricted = !hasRight(session.role, 'operate');
-  const answer = await manager()
-    .history.readTimeline({ ...subject, stack, sinceMs, untilMs, kinds, limit, isRestricted }, callOf(request))
-    .catch(unlessUnknown);
+  const filter = parseFilter(query.get('filter') ?? '');
+  const read = (endMs: number): Promise<ReadTimelineResponse> => {
+    const page = { untilMs: endMs, limit: isEmpty(filter) ? limit : SEARCHED_AT_ONCE };
+    return manager().history.readTimeline(
+      { ...subject, stack, sinceMs, kinds, isRestricted, ...page },
+      callOf(request),
+    );
+  };
+  let answer = await read(untilMs).catch(unlessUnknown);
   if (answer === undefined) {
     const failures = Object.values(subject).join('') === '' ? failedTasks(feed.swarm) : [];
-    const rows = failures.filter(({ startMs }) => startMs >= sinceMs && startMs <= (untilMs || Infinity));
+    const rows = failures.filter(
+      (row) => row.startMs >= sinceMs && row.startMs <= (untilMs || Infinity) && rowFits(filter, row),
+    );
     const notes = ['This manager keeps no history: it is a stock engine.'];
     return { rows: rows.slice(0, limit), hasMore: rows.length > limit, notes };
   }
-  return {
-    rows: answer.entries.map((entry) => rowOf(entry, hrefOf(entry, feed.swarm, stacks))).reverse(),
-    hasMore: answer.hasMore,
-    notes: answer.warnings.map((text) => `Warning: ${text}.`),
-  };
+  const notes = answer.warnings.map((text) => `Warning: ${text}.`);
+  // By id, because the pages overlap.
+  const found = new Map<string, HistoryRow>();
+  for (let pages = 1; ; pages++) {
+    const { entries, hasMore }: ReadTimelineResponse = answer;
+    const rows = entries.map((entry) => rowOf(entry, hrefOf(entry, feed.swarm, stacks))).reverse();
+    for (const row of rows) if (rowFits(filter, row)) found.set(row.id, row);
+    const list = { rows: [...found.values()].slice(0, limit), hasMore: hasMore || found.size > limit, notes };
+    if (!hasMore || found.size >= limit) return list;
+    const oldestMs = Math.ceil(entries[0]?.startMs ?? 0);
+    if (pages === SEARCHED_PAGES_MAX) return { ...list, searchedSinceMs: oldestMs };
+    answer = await read(oldestMs);
+  }
+}
+
+function rowFits(filter: Filter, { what, why, author, tone, kind }: HistoryRow): boolean {
+  return fits(filter, { service: [what, why, author], node: [what], state: [tone, kind] });
 }
 
 /** Stacks and services have their names, so that their history outlasts a removal. */

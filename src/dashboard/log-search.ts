@@ -11,7 +11,10 @@ import type { FoundLogs } from './model/details.js';
 
 const LINES_MAX = 500;
 
-/** The last lines of a `stack` or a `service`, by name, that match `since`, `until` and `grep`. */
+/** More lines than any node stores in one millisecond. */
+const SKIPPED_MAX = 50_000;
+
+/** The last lines of a `stack` or a `service`, by name, that match `since`, `until` and `grep`, before the last `skip`. */
 export async function searchLogs(
   manager: Manager,
   query: URLSearchParams,
@@ -19,11 +22,14 @@ export async function searchLogs(
   signal: AbortSignal,
 ): Promise<FoundLogs> {
   const criteria = { sinceMs: timeIn(query, 'since'), untilMs: timeIn(query, 'until'), text: query.get('grep') ?? '' };
+  const skip = Number(query.get('skip'));
+  if (!Number.isInteger(skip) || skip < 0 || skip > SKIPPED_MAX)
+    throw invalid(`skip: must be a whole number from 0 to ${SKIPPED_MAX}`);
   const wanted = {
     ...criteria,
     ...(await targetOf(manager, query, signal)),
     follow: false,
-    tail: BigInt(LINES_MAX + 1),
+    tail: BigInt(skip + LINES_MAX + 1),
   };
   const access = { ...manager, clock, signal, call: callOf({ signal }) };
   const sources = new LogSources(access);
@@ -37,11 +43,12 @@ export async function searchLogs(
     if (!isSwarmError(error, Code.UNKNOWN)) throw error;
     gaps.push(errorText(error));
   }
-  const lines = found.slice(-LINES_MAX).map(async (line) => {
+  const unshown = found.slice(0, Math.max(found.length - skip, 0));
+  const lines = unshown.slice(-LINES_MAX).map(async (line) => {
     const { name, slot } = await sources.of(line);
     return { ...lineOf(line), name: name === '' || slot === 0 ? name : `${name}.${slot}` };
   });
-  return { lines: await Promise.all(lines), hasEarlier: found.length > LINES_MAX, gaps };
+  return { lines: await Promise.all(lines), hasEarlier: unshown.length > LINES_MAX, gaps: [...new Set(gaps)] };
 }
 
 async function targetOf({ control }: Manager, query: URLSearchParams, signal: AbortSignal): Promise<LogTarget> {

@@ -25,6 +25,7 @@ import { joinHostPort } from '../base/index.js';
 import { privateAddressOf, privatePortsOf } from '../features/ports/model/index.js';
 import { isCronJob, runOf } from '../specs/job-kinds.js';
 import { isDrainingSafely } from '../specs/labels.js';
+import { isStock } from '../specs/node-programs.js';
 import { isStopped } from '../specs/stops.js';
 import { heldReservations } from '../specs/preview-tasks.js';
 import { taskWait, updateWait } from '../specs/waits.js';
@@ -93,6 +94,7 @@ export function nodeRow(node: Node, before?: NodeRow): NodeRow {
     state,
     availability: AVAILABILITIES[spec?.availability ?? 0] ?? 'active',
     ...(isDrainingSafely(node) ? { isDraining: true } : {}),
+    ...(isStock(node) ? { isStock: true } : {}),
     sinceMs: before?.state === state ? before.sinceMs : msFromTimestamp(node.meta?.updatedAt),
     address: status?.addr ?? '',
     engine: engine?.engineVersion ?? '',

@@ -23,6 +23,8 @@ export interface HistoryList {
   /** The newest first. */
   readonly rows: readonly HistoryRow[];
   readonly hasMore: boolean;
+  /** Set if a filter has not searched the whole period. */
+  readonly searchedSinceMs?: number;
   /** Sentences that say what is missing, and why. */
   readonly notes: readonly string[];
 }

@@ -14,6 +14,7 @@ export interface NodeRow {
   readonly availability: 'active' | 'pause' | 'drain';
   /** Whether its tasks are being replaced before they stop. */
   readonly isDraining?: boolean;
+  readonly isStock?: boolean;
   /** When it entered this state. */
   readonly sinceMs: number;
   readonly address: string;

@@ -28,6 +28,9 @@ import { Task } from './task.js';
 import { Volume } from './volume.js';
 import { Volumes } from './volumes.js';
 
+/** The state of the browser's history entries that have been shown. A link makes an entry without a state. */
+const VISITED = 'visited';
+
 export function App({ refusal }: { readonly refusal: string | undefined }): JSX.Element {
   const live = useLive(refusal === undefined);
   const route = useRoute();
@@ -35,6 +38,11 @@ export function App({ refusal }: { readonly refusal: string | undefined }): JSX.
   const [action, setAction] = useState<Action>();
   const [isHelping, setHelping] = useState(false);
   useKeys(() => setHelping(true));
+  // Back and Forward work while a dialog is open.
+  useLayoutEffect(() => {
+    setAction(undefined);
+    setHelping(false);
+  }, [route]);
   const problem = refusal ?? live.refusal;
   if (problem !== undefined) return <Closed problem={problem} />;
   const { swarm, nowMs, cutOffSinceMs } = live;
@@ -94,7 +102,7 @@ function Content({
     case 'services':
       return item === '' ? <Services {...props} filter={filter} /> : <Service {...props} name={item} act={act} />;
     case 'stacks':
-      return item === '' ? <Stacks {...props} filter={filter} /> : <Stack {...props} name={item} act={act} />;
+      return item === '' ? <Stacks {...props} filter={filter} /> : <Stack {...props} name={item} act={act} filter={filter} />;
     case 'cron':
       return <CronJobs {...props} filter={filter} />;
     case 'volumes':
@@ -121,11 +129,13 @@ function Top({ route, live }: { readonly route: Route; readonly live: Live }): J
   const { view, item, query } = route;
   const { title = '', filter: example } = VIEWS.find(({ id }) => id === view) ?? {};
   const isList = item === '' && example !== undefined;
+  const ofList = view === 'logs' ? 'Filter the lines shown' : `Filter, such as ${example}`;
   const change = ({ currentTarget }: TargetedEvent<HTMLInputElement>): void => {
     const changed = new URLSearchParams(query);
     if (currentTarget.value === '') changed.delete('filter');
     else changed.set('filter', currentTarget.value);
-    history.replaceState(null, '', `#/${view}${changed.size === 0 ? '' : `?${changed.toString()}`}`);
+    const [path] = location.hash.split('?');
+    history.replaceState(history.state, '', `${path}${changed.size === 0 ? '' : `?${changed.toString()}`}`);
     dispatchEvent(new HashChangeEvent('hashchange'));
   };
   return (
@@ -136,11 +146,11 @@ function Top({ route, live }: { readonly route: Route; readonly live: Live }): J
           ← {view === 'tasks' ? 'Services' : title}
         </a>
       )}
-      {isList && (
+      {(isList || view === 'stacks') && (
         <input
           type="search"
           id="filter"
-          placeholder={view === 'logs' ? 'Filter the lines shown' : `Filter, such as ${example}`}
+          placeholder={isList ? ofList : 'Filter its services'}
           aria-label="Filter"
           value={query.get('filter') ?? ''}
           onInput={change}
@@ -219,13 +229,20 @@ function useViewer(isOpen: boolean): Viewer | undefined {
 
 /**
  * The route in the address. After a change, the new page's heading gets the focus, so that screen readers start there.
+ * Back and Forward return to where the page was left.
  */
 function useRoute(): Route {
   const [hash, setHash] = useState(location.hash);
   const before = useRef('');
+  const positions = useRef(new Map<string, number>());
   // Ordinary effects run later, when the user may have pressed the next key.
   useLayoutEffect(() => {
-    const onChange = (): void => setHash(location.hash);
+    // The browser would scroll before the page has changed.
+    history.scrollRestoration = 'manual';
+    const onChange = (): void => {
+      positions.current.set(before.current, scrollY);
+      setHash(location.hash);
+    };
     addEventListener('hashchange', onChange);
     return () => removeEventListener('hashchange', onChange);
   }, []);
@@ -234,10 +251,11 @@ function useRoute(): Route {
     const page = `${route.view}/${route.item}`;
     document.title = `${route.item || (VIEWS.find(({ id }) => id === route.view)?.title ?? 'Task')} · Swarm`;
     if (before.current !== '' && before.current !== page) {
-      scrollTo(0, 0);
+      scrollTo(0, history.state === VISITED ? (positions.current.get(page) ?? 0) : 0);
       document.querySelector<HTMLElement>('main h1')?.focus({ preventScroll: true });
     }
     before.current = page;
+    if (history.state !== VISITED) history.replaceState(VISITED, '');
   }, [route]);
   return route;
 }

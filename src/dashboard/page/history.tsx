@@ -1,6 +1,5 @@
 import type { JSX } from 'preact';
 
-import { fits, parseFilter } from '../model/filter.js';
 import { PERIODS, type HistoryList, type HistoryRow, type Period } from '../model/history.js';
 import { dateText, duration, number } from '../model/text.js';
 import { breakable, Empty, Mark, Nothing } from './parts.js';
@@ -26,16 +25,14 @@ export function History({ query }: { readonly query: URLSearchParams }): JSX.Ele
   const until = query.get('until') ?? '';
   const hrefOf = (fields: Readonly<Record<string, string>>): string =>
     `#/history?${new URLSearchParams({ range, ...(filter && { filter }), ...fields }).toString()}`;
-  const list = useHistory({ range, until }, POLL_MS[range]);
-  const wanted = parseFilter(filter);
-  const rows = list?.rows.filter(({ what, why, author, tone, kind }) =>
-    fits(wanted, { service: [what, why, author], node: [what], state: [tone, kind] }),
-  );
-  const oldestMs = Math.floor(list?.rows.at(-1)?.startMs ?? 0);
+  const list = useHistory({ range, until, filter }, POLL_MS[range]);
+  const { rows, searchedSinceMs } = list ?? {};
+  const oldestMs = searchedSinceMs ?? Math.floor(rows?.at(-1)?.startMs ?? 0);
   return (
     <>
       <PeriodButtons period={range} choose={(chosen) => (location.hash = hrefOf({ range: chosen }))} />
       {until !== '' && <p class="quiet">Up to {dateText(Number(until))}</p>}
+      {searchedSinceMs !== undefined && <p class="notice">Only the entries since {dateText(oldestMs)} were searched.</p>}
       {list?.notes.map((note) => (
         <p key={note} class="notice">
           {note}

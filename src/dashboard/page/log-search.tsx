@@ -1,5 +1,5 @@
 import type { JSX, TargetedSubmitEvent } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 import type { FoundLogs, LogLine } from '../model/details.js';
 import { plainLine } from '../model/log-text.js';
@@ -26,17 +26,20 @@ export function SearchForm({
   readonly query: URLSearchParams;
   readonly onSearch: () => void;
 }): JSX.Element {
+  const fields = useRef<HTMLFormElement>(null);
+  // The fields follow the address. A new form would lose the focus.
+  useLayoutEffect(() => fields.current?.reset(), [changedHref(query, { filter: undefined })]);
   const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     const [since, until, grep] = CRITERIA.map((name) => form.get(name) as string);
     const iso = (local = ''): string | undefined => (local === '' ? undefined : new Date(local).toISOString());
-    const href = changedHref(query, { since: iso(since), until: iso(until), grep });
+    const href = changedHref(query, { since: iso(since), until: iso(until), grep, skip: undefined });
     if (href === location.hash) onSearch();
     else location.hash = href;
   };
   return (
-    <form class="tools" role="search" aria-label="Stored logs" onSubmit={submit}>
+    <form ref={fields} class="tools" role="search" aria-label="Stored logs" onSubmit={submit}>
       <label>
         From <input name="since" type="datetime-local" step={1} defaultValue={localTime(query.get('since'))} />
       </label>
@@ -100,11 +103,12 @@ export function SearchResult(props: {
   );
 }
 
-/** The pages overlap by up to a millisecond, unless that would lead to the same page again. */
+/** The next page ends with the first millisecond of this one. `skip` counts the lines of it that have been shown. */
 function earlierHref(query: URLSearchParams, { lines }: FoundLogs): string {
-  const firstMs = Math.ceil(lines[0]?.atMs ?? 0);
-  const untilMs = firstMs === Date.parse(query.get('until') ?? '') ? firstMs - 1 : firstMs;
-  return changedHref(query, { until: new Date(untilMs).toISOString() });
+  const untilMs = Math.ceil(lines[0]?.atMs ?? 0);
+  const skippedBefore = untilMs === Date.parse(query.get('until') ?? '') ? Number(query.get('skip')) : 0;
+  const skip = skippedBefore + lines.filter(({ atMs }) => atMs <= untilMs).length;
+  return changedHref(query, { until: new Date(untilMs).toISOString(), skip: `${skip}` });
 }
 
 function localTime(iso: string | null): string {

@@ -51,7 +51,7 @@ export function Logs({ swarm, query, filter }: LogsProps): JSX.Element {
           Wrap lines
         </button>
       </div>
-      {name !== '' && <SearchForm key={key} query={query} onSearch={() => setSearches(searches + 1)} />}
+      {name !== '' && <SearchForm query={query} onSearch={() => setSearches(searches + 1)} />}
       {silent.length > 0 && <p class="notice warning">No lines from {names(silent)}: the node does not answer.</p>}
       {!follows && <SearchResult key={`${searches} ${key}`} {...{ query, nameOf, filter, isWrapped }} />}
       {follows && ids.length === 0 && (
@@ -76,7 +76,7 @@ function Choice({
   const values = inOrder(new Set([...listed, chosen].filter(Boolean)), (value) => value.replace('/', ''));
   const choose = ({ currentTarget: { value } }: TargetedEvent<HTMLSelectElement>): void => {
     const choice = value.endsWith('/') ? { stack: value.slice(0, -1) } : { service: value };
-    location.hash = changedHref(query, { stack: undefined, service: undefined, filter: undefined, ...choice });
+    location.hash = changedHref(query, { stack: undefined, service: undefined, filter: undefined, skip: undefined, ...choice });
   };
   return (
     <label>

@@ -1,7 +1,7 @@
 import { render } from 'preact';
 
 import { App } from './app.js';
-import { errorText, send } from './api.js';
+import { ask, errorText, send } from './api.js';
 
 const CODE = /^#code=(.+)$/;
 
@@ -14,7 +14,11 @@ async function enter(): Promise<string | undefined> {
     await send('/login', { code });
     return undefined;
   } catch (error) {
-    return errorText(error);
+    // A browser that has used the link before is still logged in.
+    return ask('/viewer').then(
+      () => undefined,
+      () => errorText(error),
+    );
   }
 }
 

@@ -13,7 +13,7 @@ import { coloursOf, paint } from './paint.js';
 import { Nothing, tally, type ViewProps } from './parts.js';
 import { useUsage } from './use-usage.js';
 
-/** Below this width, a list is more useful. */
+/** Below this width, a list is more useful than a map without names. */
 const WIDTH_MIN = 480;
 
 /** Before the first measurement of the width. Placing thousands of tasks twice would take too long. */
@@ -42,7 +42,7 @@ export function MapView(props: ViewProps & { readonly filter: string }): JSX.Ele
     const href = hrefOf(layout, at(event));
     if (href !== undefined) location.hash = href;
   };
-  const isNarrow = width > 0 && width < WIDTH_MIN;
+  const isNarrow = width > 0 && width < WIDTH_MIN && layout.size !== 'named';
   return (
     <>
       {width > 0 && <Legend layout={layout} />}

@@ -138,9 +138,22 @@ function Name({ node, verdict }: Pick<ViewProps, 'verdict'> & { readonly node: N
 }
 
 export function stateText({ state, availability, isDraining }: NodeRow): string {
-  if (state !== 'ready') return state;
-  if (isDraining === true) return 'draining';
-  return { active: 'ready', pause: 'paused', drain: 'drained' }[availability];
+  const closed = isDraining === true ? 'draining' : { active: '', pause: 'paused', drain: 'drained' }[availability];
+  if (closed === '') return state;
+  return state === 'ready' ? closed : `${closed}, ${state}`;
+}
+
+/** When the node was lost. Its row has the time of its last change, which may be a later drain. */
+function lostMs({ id, sinceMs }: NodeRow, { health }: Swarm): number {
+  const finding = health.findings.find(({ code, nodeId }) => code === 'nodes-not-ready' && nodeId === id);
+  return Math.min(sinceMs, finding?.sinceMs ?? Infinity);
+}
+
+/** The tasks without a node of the services that are still on this one. A drain waits for them. */
+function unplacedReplacements(swarm: Swarm, present: readonly TaskRow[]): readonly TaskRow[] {
+  const services = new Set(present.map(({ service }) => service));
+  const tasks = [...services].flatMap((id) => [...swarm.tasksOfService(id).values()]);
+  return tasks.filter((task) => task.node === '' && isLive(task));
 }
 
 function cpuText(some: number, all: number): string {
@@ -185,6 +198,7 @@ export function Node(props: ObjectProps): JSX.Element {
   const present = tasks.filter((task) => isLive(task) || !hasEnded(task));
   const ended = tasks.filter((task) => !present.includes(task));
   const problems = reportedBy(props.verdict, node.id);
+  const awaited = node.isDraining === true ? unplacedReplacements(swarm, present) : [];
   const isActive = node.availability === 'active';
   const action: Action = { kind: isActive ? 'drain' : 'activate', node: node.id };
   return (
@@ -194,7 +208,7 @@ export function Node(props: ObjectProps): JSX.Element {
         <h1 tabIndex={-1}>{breakable(node.name)}</h1>
         <p>
           {stateText(node)}
-          {node.state === 'ready' ? '' : ` for ${duration(nowMs - node.sinceMs)}`} ·{' '}
+          {node.state === 'ready' ? '' : ` for ${duration(nowMs - lostMs(node, swarm))}`} ·{' '}
           {node.isManager ? 'manager' : 'worker'}
         </p>
         <div class="buttons">
@@ -204,6 +218,12 @@ export function Node(props: ObjectProps): JSX.Element {
         </div>
       </header>
       <Problems {...{ problems, swarm, nowMs }} />
+      {awaited.length > 0 && (
+        <section>
+          <h2>The drain waits for</h2>
+          <Tasks label="Replacements without a node" swarm={swarm} nowMs={nowMs} tasks={awaited} />
+        </section>
+      )}
       <Charts swarm={swarm} subject={{ node: node.id }} />
       <h2>Tasks</h2>
       {present.length === 0 ? (
@@ -247,9 +267,10 @@ function factsOf(
   ].filter(({ values }) => values.some((value) => value !== ''));
 }
 
-function inUse({ id, cpus, memory }: NodeRow, usage: Usage, nowMs: number): readonly string[] {
+function inUse({ id, cpus, memory, isStock }: NodeRow, usage: Usage, nowMs: number): readonly string[] {
   const used = usage.nodes[id];
-  if (used === undefined) return [usage.missing ?? 'not reported: stock engines do not measure it'];
+  const reason = isStock === true ? ': stock engines do not measure it' : '';
+  if (used === undefined) return [usage.missing ?? `not reported${reason}`];
   const age = nowMs - used.atMs;
   return [
     `${cpuText(used.cpus ?? 0, cpus)} CPUs`,

@@ -89,10 +89,15 @@ export function NodeName({ swarm, id }: { readonly swarm: Swarm; readonly id: st
 /** Shorter names fit a line. */
 const UNBROKEN_LENGTH_MAX = 20;
 
-/** A name that wraps between its parts. Browsers do that only at hyphens. */
+/** The end of a name that a long table always shows, because names often differ only there. */
+const END_LENGTH = 10;
+
+/** A name that wraps between its parts. Browsers do that only at hyphens. A long table cuts its middle instead. */
 export function breakable(name: string): ComponentChildren {
   if (name.length <= UNBROKEN_LENGTH_MAX) return name;
-  return name.split(/(?<=[_/.])(?=[a-z])/i).map((part, at) => [at > 0 && <wbr key={at} />, part]);
+  return [name.slice(0, -END_LENGTH), name.slice(-END_LENGTH)].map((half, at) => (
+    <span key={at}>{half.split(/(?<=[_/.])(?=[a-z])/i).map((part, n) => [n > 0 && <wbr key={n} />, part])}</span>
+  ));
 }
 
 /** Problems on the page that they would link to need no link, unless it leads to a task. */

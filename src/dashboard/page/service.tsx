@@ -9,7 +9,7 @@ import { serviceKind } from '../model/service-state.js';
 import type { ServiceSummary, Slot } from '../model/summary.js';
 import type { Swarm } from '../model/swarm.js';
 import { hasEnded } from '../model/task-kind.js';
-import { duration, imageName } from '../model/text.js';
+import { count, duration, imageName } from '../model/text.js';
 import { reasonOf, serviceHref, taskHref, taskLabel } from '../model/verdict.js';
 import { ask, errorText } from './api.js';
 import { CronJob } from './cron.js';
@@ -69,6 +69,7 @@ function Subtitle({ swarm, service }: ServiceProps): JSX.Element {
     <p>
       {isOnlyCron(service) ? 'cron job' : tasks}
       {service.isStopped === true && ' · stopped'}
+      {service.isStopped === true && service.mode === 'replicated' && `, starts with ${count(service.replicas, 'task')}`}
       {image === '' ? '' : ` · ${imageName(image)}`}
       {stack !== undefined && [
         ' · stack ',

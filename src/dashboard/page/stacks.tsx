@@ -6,7 +6,7 @@ import { fits, parseFilter } from '../model/filter.js';
 import type { LinkFault, StackRow } from '../model/inventory.js';
 import { stackHref } from '../model/route.js';
 import type { ServiceRow } from '../model/rows.js';
-import { listedServices, runsOf, serviceKind } from '../model/service-state.js';
+import { listedServices, runsOf, serviceFits, serviceKind } from '../model/service-state.js';
 import { count, dateText } from '../model/text.js';
 import { taskLabel, type OpenFinding } from '../model/verdict.js';
 import { Asked } from './asked.js';
@@ -44,6 +44,8 @@ interface Standing {
   readonly problems: readonly OpenFinding[];
   readonly tone: Tone;
 }
+
+type StackProps = ObjectProps & { readonly filter: string };
 
 function standingOf(name: string, all: readonly ServiceRow[], { swarm, verdict }: ViewProps): Standing {
   const services = all.filter(({ stack }) => stack === name);
@@ -116,7 +118,7 @@ function previewText(expiresMs: number, nowMs: number): string {
   return `a preview that ${expiresMs > nowMs ? `expires on ${dateText(expiresMs)}` : 'has expired'}`;
 }
 
-export function Stack(props: ObjectProps): JSX.Element {
+export function Stack(props: StackProps): JSX.Element {
   const { swarm, name } = props;
   const standing = standingOf(name, listedServices(swarm), props);
   if (standing.services.length === 0) {
@@ -130,8 +132,9 @@ export function Stack(props: ObjectProps): JSX.Element {
 }
 
 function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing): JSX.Element {
+  // A button that becomes `disabled` after its use would lose the focus.
   const button = (title: string, action: Action, isPossible = true): JSX.Element => (
-    <button type="button" disabled={!canIn('deploy', stack) || !isPossible} onClick={() => act(action)}>
+    <button type="button" disabled={!canIn('deploy', stack)} aria-disabled={!isPossible} onClick={() => isPossible && act(action)}>
       {title}
     </button>
   );
@@ -145,8 +148,11 @@ function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing):
   );
 }
 
-function PresentStack(props: ObjectProps & Standing): JSX.Element {
-  const { swarm, nowMs, name, canAct, services, problems, tone } = props;
+function PresentStack(props: StackProps & Standing): JSX.Element {
+  const { swarm, nowMs, name, canAct, services, problems, tone, filter } = props;
+  const wanted = parseFilter(filter);
+  const troubled = new Set(problems.map(({ service }) => service));
+  const shown = services.filter((each) => serviceFits(wanted, swarm, each, troubled.has(each.id)));
   const refreshKey = services.map(({ version }) => version).join();
   const detail = useStackDetail(name, refreshKey);
   const { links = [], expiresMs } = typeof detail === 'object' ? detail : {};
@@ -169,7 +175,7 @@ function PresentStack(props: ObjectProps & Standing): JSX.Element {
       {path !== undefined && <LinkFaults faults={faults ?? []} />}
       <Problems problems={shownHere(problems, stackHref(name))} {...{ swarm, nowMs, canAct }} />
       <h2>Services</h2>
-      <ServiceTable {...props} services={services} />
+      {shown.length === 0 ? <Nothing what="services" filter={filter} /> : <ServiceTable {...props} services={shown} />}
       <Charts swarm={swarm} subject={{ stack: name }} />
       <Requests stack={name} refreshKey={`${refreshKey} ${problems.length}`} />
       <h2>Deployments</h2>
