@@ -6,16 +6,18 @@ import { withUsualPriority } from '../system/priority.js';
 import type { CopyCalls, CopyResponse } from './protocol.js';
 
 /** The process that copies the changing files of one volume. It ends when it is disposed, or swarmd ends. */
-export class CopyProcess implements Disposable {
+export class CopyProcess implements Disposable, AsyncDisposable {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (response: CopyResponse) => void>();
   readonly #ended: Promise<undefined>;
 
   constructor(program: string) {
     this.#child = withUsualPriority(() =>
-      spawn(OWN_NODE, [program], { cwd: '/', env: {}, stdio: ['ignore', 'ignore', 'ignore', 'ipc'], detached: true }),
+      spawn(OWN_NODE, [program], { cwd: '/', env: {}, stdio: ['pipe', 'pipe', 'ignore', 'ipc'], detached: true }),
     );
     this.#child.on('message', (response: CopyResponse) => this.#waiting.get(response.id)?.(response));
+    // The answer to the call says why the process has stopped reading.
+    this.#child.stdin?.on('error', () => undefined);
     this.#ended = new Promise((resolve) => {
       for (const event of ['error', 'exit']) this.#child.on(event, () => resolve(undefined));
     });
@@ -33,6 +35,27 @@ export class CopyProcess implements Disposable {
     if (response === undefined) throw new SwarmError(Code.ABORTED, 'the process that copies the files has ended');
     if (response.error !== undefined) throw refusal(response.error);
     return response.result as ReturnType<CopyCalls[Method]>;
+  }
+
+  /** What the calls write. It ends when one closes it, or the process ends. */
+  async *output(): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const chunk of this.#child.stdout ?? []) yield chunk as Buffer;
+  }
+
+  /** Passes data to the call that reads them. If they break off, it only sees their end. */
+  async feed(data: AsyncIterable<Uint8Array>): Promise<void> {
+    const { stdin } = this.#child;
+    try {
+      for await (const chunk of data) await new Promise((resolve) => stdin?.write(chunk, resolve));
+    } finally {
+      stdin?.end();
+    }
+  }
+
+  /** Waits for the end, so that no write follows. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this[Symbol.dispose]();
+    await this.#ended;
   }
 
   [Symbol.dispose](): void {

@@ -6,6 +6,7 @@ import { DockerClient } from '../docker-client/index.js';
 import { thaw } from '../system/freezer.js';
 import { ChangedFiles } from './changed-files.js';
 import type { CopyCalls, CopyRequest, CopyResponse } from './protocol.js';
+import { roundCalls } from './rounds/round-calls.js';
 
 /** The engine may carry out a request to pause after swarmd has ended, so the request to resume is repeated. */
 const RESUME_DELAYS_MS = [0, 200, 1_000, 3_000];
@@ -32,6 +33,7 @@ export function serveCopies(): void {
     client.close();
   };
   const calls: CopyCalls = {
+    ...roundCalls(),
     start: (options) => (files = new ChangedFiles(options)).rootInode,
     update: (pause) => files.update(pause),
     listUnchanged: (name) => files.listUnchanged(name),

@@ -24,21 +24,22 @@ export function typeOf(mode: number): number {
 
 /**
  * Visits everything but sockets. A directory comes after its entries, so its time shows whether they changed meanwhile.
+ * @param skipped the suffix of the names that are left out, or a function that chooses them by their paths.
  * @param visit gets paths such as `/base/5`, and last the empty one.
  */
 export function scanFiles(
   directory: Descriptor,
-  skippedSuffix: string | undefined,
+  skipped: string | ((path: string) => boolean) | undefined,
   visit: (path: string, stats: Stats) => void,
   path = '',
 ): void {
   for (const name of readdirSync(directory.path, RAW)) {
-    if (skippedSuffix !== undefined && name.endsWith(skippedSuffix)) continue;
+    if (typeof skipped === 'string' ? name.endsWith(skipped) : skipped?.(`${path}/${name}`)) continue;
     try {
       const stats = lstatSync(directory.entry(name));
       if (stats.isDirectory()) {
         using inner = directory.enter(name);
-        scanFiles(inner, skippedSuffix, visit, `${path}/${name}`);
+        scanFiles(inner, skipped, visit, `${path}/${name}`);
       } else if (!stats.isSocket()) visit(`${path}/${name}`, stats);
     } catch (error) {
       if (!hasVanished(error)) throw error;

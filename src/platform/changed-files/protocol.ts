@@ -1,4 +1,6 @@
 import { refusal } from '../../base/index.js';
+import type { Pause } from './pause.js';
+import type { RoundCalls } from './rounds/protocol.js';
 
 export interface ChangedFilesOptions {
   readonly source: string;
@@ -10,11 +12,7 @@ export interface ChangedFilesOptions {
   readonly limitMs: number;
 }
 
-/** The time in which nothing may write to the source, in milliseconds since 1970. */
-export interface Pause {
-  readonly sinceMs: number;
-  readonly untilMs: number;
-}
+export type { Pause };
 
 export interface CopyResult {
   /** Of all files that have changed since the start. */
@@ -25,7 +23,7 @@ export interface CopyResult {
 }
 
 /** What swarmd asks of the copy process. */
-export interface CopyCalls {
+export interface CopyCalls extends RoundCalls {
   /** Returns the inode of the source. */
   start(options: ChangedFilesOptions): string;
   update(pause: Pause | undefined): CopyResult;

@@ -11,6 +11,7 @@ const ATTRIBUTE_BYTES_MAX = 65_536;
 const SYS_MKNODAT = process.arch === 'arm64' ? 33 : 259;
 const AT_FDCWD = -100;
 const UTIME_OMIT = 2n ** 30n - 2n;
+const LOCK_EX = 2;
 const SEEK = { data: 3, hole: 4 };
 const SYNC_FILE_RANGE = { write: 2, writeAndWait: 7 };
 
@@ -89,6 +90,11 @@ export class SystemCalls {
   seek({ fd }: Descriptor, what: keyof typeof SEEK, from: number): number {
     const position = this.#call('long lseek(int, long, int)', [fd, from, SEEK[what]], ['ENXIO']);
     return position < 0 ? Infinity : position;
+  }
+
+  /** Waits for a lock that lasts until the descriptor is closed. */
+  lock({ fd }: Descriptor): void {
+    this.#call('int flock(int, int)', [fd, LOCK_EX]);
   }
 
   startFlush(file: Descriptor): void {

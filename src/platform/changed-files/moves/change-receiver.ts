@@ -5,6 +5,7 @@ import {
   fstatSync,
   ftruncateSync,
   linkSync,
+  lstatSync,
   readlinkSync,
   rmdirSync,
   symlinkSync,
@@ -12,7 +13,7 @@ import {
   type Stats,
 } from 'node:fs';
 
-import { Descriptor, LastDirectory, RAW, readFully, writeFully } from '../descriptors.js';
+import { Descriptor, hasVanished, LastDirectory, RAW, readFully, writeFully } from '../descriptors.js';
 import { scanFiles, typeOf } from '../file-scan.js';
 import { errorAt, nameOf, parentOf, shownRawPath } from '../paths.js';
 import { SECOND_NS, type SystemCalls } from '../system-calls.js';
@@ -40,7 +41,7 @@ export interface ChangeReceiverDeps {
   readonly onEnd: (digest: string) => void;
 }
 
-/** Applies changes to a directory that begins empty, and reads each one back. No change reaches outside the directory. */
+/** Applies changes to a directory, and reads each one back. No change reaches outside the directory. */
 export class ChangeReceiver implements Disposable {
   readonly #root: Descriptor;
   readonly #directories: LastDirectory;
@@ -49,9 +50,14 @@ export class ChangeReceiver implements Disposable {
   #open: { readonly path: string; readonly file: Descriptor } | undefined;
   #unflushedBytes = 0;
 
+  /**
+   * @param start with `resumed`, the directory has files already, perhaps those of an earlier attempt at the same
+   * changes. They are taken as they are, so the caller must know that no other program has changed them.
+   */
   constructor(
     directory: string,
     private readonly deps: ChangeReceiverDeps,
+    private readonly start: 'empty' | 'resumed' = 'empty',
   ) {
     this.#root = Descriptor.directoryAt(directory);
     this.#directories = new LastDirectory(this.#root);
@@ -64,6 +70,7 @@ export class ChangeReceiver implements Disposable {
       else if (change.kind === 'end') this.#end();
       else this.#change(change, data);
     } catch (error) {
+      if (this.start === 'resumed' && change.kind === 'remove' && hasVanished(error)) return;
       throw errorAt('write', 'path' in change ? change.path : '', error);
     }
   }
@@ -76,12 +83,14 @@ export class ChangeReceiver implements Disposable {
 
   #change(change: FileChange, data: Uint8Array): void {
     const { path } = change;
-    const [first, ...names] = path.split('/');
-    if (first !== '' || names.some((name) => ['', '.', '..'].includes(name) || !isRaw(name))) {
-      throw new Error(`the source sent the invalid path ${shownRawPath(path)}`);
-    }
+    checkPath(path);
     const parent = this.#directories.at(parentOf(path));
     this.deps.progress();
+    if (this.start === 'resumed' && (change.kind === 'create' || change.kind === 'link')) {
+      const earlier = lstatSync(parent.entry(nameOf(path)), { throwIfNoEntry: false });
+      if (earlier?.isDirectory() === true) return;
+      if (earlier !== undefined) unlinkSync(parent.entry(nameOf(path)));
+    }
     switch (change.kind) {
       case 'create':
         return this.#create(parent, change);
@@ -116,6 +125,7 @@ export class ChangeReceiver implements Disposable {
   }
 
   #link(parent: Descriptor, path: string, existing: string): void {
+    if (this.start === 'resumed') checkPath(existing);
     const state = this.#stateAt(existing);
     using directory = this.#root.descend(parentOf(existing));
     linkSync(directory.entry(nameOf(existing)), parent.entry(nameOf(path)));
@@ -196,6 +206,10 @@ export class ChangeReceiver implements Disposable {
   }
 
   #stateAt(path: string): FileState {
+    if (this.start === 'resumed') {
+      using parent = this.#root.descend(parentOf(path));
+      return stateOf(lstatSync(parent.entry(nameOf(path))));
+    }
     const state = this.#entries.get(path);
     if (state === undefined) throw differs(path, 'should not be there');
     return state;
@@ -205,6 +219,13 @@ export class ChangeReceiver implements Disposable {
     this.deps.system.flushFileSystem(this.#root);
     const bytes = [...this.#entries.values()].reduce((sum, { size }) => sum + size, 0);
     this.deps.onEnd(digestOf(this.#entries.size, bytes));
+  }
+}
+
+function checkPath(path: string): void {
+  const [first, ...names] = path.split('/');
+  if (first !== '' || names.some((name) => ['', '.', '..'].includes(name) || !isRaw(name))) {
+    throw new Error(`the source sent the invalid path ${shownRawPath(path)}`);
   }
 }
 

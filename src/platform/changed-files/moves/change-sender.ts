@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { constants, fstatSync, readlinkSync, statSync, type Stats } from 'node:fs';
 
 import { Descriptor, hasVanished, LastDirectory, RAW } from '../descriptors.js';
@@ -6,6 +7,7 @@ import { dataBytesOf, isOnReliableFileSystem } from '../holes.js';
 import { errorAt, nameOf, parentOf, shownRawPath } from '../paths.js';
 import type { SystemCalls } from '../system-calls.js';
 import { checksumOf, digestOf, type Change } from './changes.js';
+import type { Ledger } from './ledger.js';
 import { BlockComparer, NO_BLOCKS, type SentBlocks } from './sent-blocks.js';
 
 /** A younger version is not reliable: file systems may count whole seconds, and direct I/O ends after it sets the time. */
@@ -13,6 +15,16 @@ const SETTLED_MS = 5_000;
 
 /** The identity of all directories, which are known only by their paths. */
 const DIRECTORY = '';
+
+/** Begins the identity of a file in a foreign ledger, until a file of the same type is found at its path. */
+const FOREIGN = 'foreign';
+
+/** A final pass while the writers are only frozen. */
+interface Freeze {
+  readonly sinceMs: number;
+  /** Files that have not changed since are skipped. `areSkippedAsSent` checks them afterwards. */
+  readonly coldBeforeMs: number;
+}
 
 export interface ChangeSenderDeps {
   readonly system: SystemCalls;
@@ -24,8 +36,8 @@ export interface ChangeSenderDeps {
 
 /** A file or directory as the receiver has it. */
 interface SentFile {
-  readonly identity: string;
-  readonly ino: number;
+  identity: string;
+  ino: number;
   paths: readonly string[];
   blocks: SentBlocks;
   /** Only set if each change since the file was read gives it another version. */
@@ -36,6 +48,7 @@ interface SentFile {
 /** Sends a directory that is in use, and then what has changed in it. All calls block. README.md has the rules. */
 export class ChangeSender implements Disposable {
   readonly #root: Descriptor;
+  readonly #key: Buffer;
   readonly #comparer: BlockComparer;
   /** By path. A directory comes before its entries. */
   readonly #entries = new Map<string, { readonly file: SentFile; seenInPass: number }>();
@@ -43,25 +56,36 @@ export class ChangeSender implements Disposable {
   readonly #reliableDevices = new Map<number, boolean>();
   /** Their metadata are sent last, because each change of an entry changes their time. */
   readonly #changedDirectories = new Set<string>();
+  readonly #skipped = new Map<string, FileVersion>();
+  #freeze: Freeze | undefined;
   #pass = { number: 0, isFinal: false, bytes: 0, totalBytes: 0 };
 
+  /** @param ledger what the receiver has already. Without one, it is empty. */
   constructor(
     private readonly directory: string,
     private readonly deps: ChangeSenderDeps,
+    ledger?: Ledger,
   ) {
     this.#root = Descriptor.directoryAt(directory);
-    this.#comparer = new BlockComparer(deps.system);
-    this.#add('', DIRECTORY, 0);
+    this.#key = ledger?.key ?? randomBytes(16);
+    this.#comparer = new BlockComparer(deps.system, this.#key);
+    if (ledger === undefined) this.#add('', DIRECTORY, 0);
+    else this.#load(ledger);
+  }
+
+  get entryCount(): number {
+    return this.#entries.size;
   }
 
   /**
    * Returns the digest.
    * @param isFinal whether all writers have stopped. The receiver then ends up with an exact copy.
    */
-  pass(isFinal: boolean): string {
+  pass(isFinal: boolean, freeze?: Freeze): string {
     this.#pass = { number: this.#pass.number + 1, isFinal, bytes: 0, totalBytes: 0 };
+    this.#freeze = freeze;
     if (isFinal) this.deps.send({ kind: 'verify' });
-    const { changed, inodes, digest } = this.#scan();
+    const { changed, inodes, digest } = this.#scan(freeze);
     // This frees space first. Renamed files keep their old names until they have the new ones.
     this.#removeUnseen(({ identity, ino }) => identity !== DIRECTORY && !inodes.has(ino));
     this.#forEach(changed.reverse(), (path, found, parent) => this.#sendEntry(path, found, parent));
@@ -79,16 +103,92 @@ export class ChangeSender implements Disposable {
     return digest;
   }
 
+  /** Whether nothing has changed since it was sent, so that the receiver has the files as they are now. */
+  isAsSent(): boolean {
+    const found = { same: 0, all: 0 };
+    scanFiles(this.#root, undefined, (path, stats) => {
+      found.all++;
+      if (isSameVersion(this.#entries.get(path)?.file.version, stats)) found.same++;
+    });
+    return found.same === found.all && found.all === this.#entries.size;
+  }
+
+  /** Whether the files that the last freeze has skipped are still unchanged. The next one does not skip the others. */
+  areSkippedAsSent(): boolean {
+    if (this.#skipped.size === 0) return true;
+    scanFiles(this.#root, undefined, (path, stats) => {
+      if (isSameVersion(this.#skipped.get(path), stats)) this.#skipped.delete(path);
+    });
+    for (const path of this.#skipped.keys()) {
+      const file = this.#entries.get(path)?.file;
+      if (file !== undefined) file.version = undefined;
+    }
+    return this.#skipped.size === 0;
+  }
+
+  ledger(): Ledger {
+    const indexes = new Map<SentFile, number>();
+    const paths = [...this.#entries].map(([path, { file }]) => {
+      if (!indexes.has(file)) indexes.set(file, indexes.size);
+      return [path, indexes.get(file) ?? 0] as const;
+    });
+    return { key: this.#key, isForeign: false, files: [...indexes.keys()], paths };
+  }
+
   [Symbol.dispose](): void {
     this.#root[Symbol.dispose]();
   }
 
-  #scan(): { readonly changed: string[]; readonly inodes: ReadonlySet<number>; readonly digest: string } {
+  #load({ files, paths, isForeign }: Ledger): void {
+    const loaded = files.map((file): SentFile => {
+      const identity = file.identity === DIRECTORY ? DIRECTORY : FOREIGN + file.identity;
+      return { ...file, ...(isForeign && { identity, ino: 0, version: undefined }), paths: [], sentInPass: 0 };
+    });
+    for (const [path, index] of paths) {
+      const file = loaded[index];
+      if (file === undefined) continue;
+      file.paths = file.paths.concat(path);
+      if (file.identity !== DIRECTORY) this.#byIdentity.set(file.identity, file);
+      this.#entries.set(path, { file, seenInPass: 0 });
+    }
+  }
+
+  /** Takes a file of a foreign ledger for the one at its path, so that only the blocks that differ are sent. */
+  #adopt(file: SentFile, identity: string, ino: number): void {
+    const kindOf = (text: string): string => text.split(',').slice(2).join();
+    const fits = file.identity.startsWith(FOREIGN) && kindOf(file.identity) === kindOf(identity);
+    if (!fits || this.#byIdentity.has(identity)) return;
+    this.#byIdentity.delete(file.identity);
+    this.#byIdentity.set(identity, Object.assign(file, { identity, ino }));
+  }
+
+  /** Finds a writer that is not frozen, such as a container that has just started. Later times are from a wrong clock. */
+  #checkFrozen(path: string, { ctimeMs }: Stats): void {
+    if (this.#freeze !== undefined && ctimeMs >= this.#freeze.sinceMs && ctimeMs < this.deps.nowMs() + 1)
+      throw new Error(`${shownRawPath(path)} changed while its containers were paused`);
+  }
+
+  #skipIfCold(path: string, { coldBeforeMs }: Freeze): boolean {
+    const entry = this.#entries.get(path);
+    const version = entry?.file.identity === DIRECTORY ? undefined : entry?.file.version;
+    if (entry === undefined || version === undefined || version.ctimeMs >= coldBeforeMs) return false;
+    entry.seenInPass = this.#pass.number;
+    this.#skipped.set(path, version);
+    return true;
+  }
+
+  #scan(freeze: Freeze | undefined): {
+    readonly changed: string[];
+    readonly inodes: ReadonlySet<number>;
+    readonly digest: string;
+  } {
     const changed = new Array<string>();
     const inodes = new Set<number>();
     let entries = 0;
     let bytes = 0;
-    scanFiles(this.#root, undefined, (path, stats) => {
+    this.#skipped.clear();
+    scanFiles(this.#root, freeze && ((path) => this.#skipIfCold(path, freeze)), (path, stats) => {
+      this.#checkFrozen(path, stats);
       const entry = this.#entries.get(path);
       const size = stats.isFile() ? stats.size : 0;
       entries++;
@@ -127,6 +227,7 @@ export class ChangeSender implements Disposable {
     // Inode numbers are reused, so the identity has all that the receiver cannot change in place.
     const identity = type === constants.S_IFDIR ? DIRECTORY : [dev, ino, type, rdev, target].join();
     let file = this.#entries.get(path)?.file;
+    if (file !== undefined) this.#adopt(file, identity, Number(ino));
     if (file?.identity !== identity) {
       this.#removeTree(path);
       const existing = this.#byIdentity.get(identity)?.paths[0];
@@ -160,7 +261,10 @@ export class ChangeSender implements Disposable {
     send({ kind: 'metadata', path, mode, uid, gid, size: file.blocks.size, mtimeNs: `${mtimeNs}`, attributes });
     file.version = isReliable ? versionOf(stats) : undefined;
     file.sentInPass = this.#pass.number;
-    if (this.#pass.isFinal && !isSameVersion(stats, fstatSync(found.fd))) throw otherWriter(path);
+    if (!this.#pass.isFinal) return;
+    const after = fstatSync(found.fd);
+    if (!isSameVersion(stats, after)) throw otherWriter(path);
+    this.#checkFrozen(path, after);
   }
 
   #add(path: string, identity: string, ino: number): SentFile {

@@ -10,6 +10,8 @@ const JSON_BYTES_MAX = 16 * 2 ** 20;
 /** The lengths of the JSON and of the data. */
 const HEAD_BYTES = 8;
 
+export const CHANGE_BYTES_MAX = HEAD_BYTES + JSON_BYTES_MAX + DATA_BYTES_MAX;
+
 const NONCE = Buffer.alloc(12);
 
 /** With a key in a buffer, Node.js takes five times as long to start a checksum. */
@@ -57,6 +59,17 @@ export function* decodeChanges(fill: (buffer: Buffer) => boolean): Generator<rea
     if (jsonBytes > JSON_BYTES_MAX || dataBytes > DATA_BYTES_MAX) throw new Error('the source sent too large a change');
     if (!fill(body.subarray(0, jsonBytes + dataBytes))) return;
     yield [JSON.parse(body.toString('utf8', 0, jsonBytes)) as Change, body.subarray(jsonBytes, jsonBytes + dataBytes)];
+  }
+}
+
+/** The changes in a buffer that has only whole ones. */
+export function* changesIn(buffer: Buffer): Generator<readonly [Change, Buffer], void> {
+  for (let at = 0; at < buffer.length; ) {
+    const dataAt = at + HEAD_BYTES + buffer.readUInt32BE(at);
+    const end = dataAt + buffer.readUInt32BE(at + 4);
+    if (end > buffer.length || end - dataAt > DATA_BYTES_MAX) throw new Error('the source sent too large a change');
+    yield [JSON.parse(buffer.toString('utf8', at + HEAD_BYTES, dataAt)) as Change, buffer.subarray(dataAt, end)];
+    at = end;
   }
 }
 

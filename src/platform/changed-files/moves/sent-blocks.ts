@@ -1,4 +1,4 @@
-import { createSecretKey, randomBytes } from 'node:crypto';
+import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Stats } from 'node:fs';
 
 import { RAW, readFully, type Descriptor } from '../descriptors.js';
@@ -31,11 +31,16 @@ interface BlockOutput {
 
 /** Finds the blocks of a file that differ from those that were sent. */
 export class BlockComparer {
-  readonly #key = createSecretKey(randomBytes(16));
+  readonly #key: KeyObject;
   readonly #buffer = Buffer.alloc(DATA_BYTES_MAX);
   readonly #checksums = Buffer.alloc((DATA_BYTES_MAX / BLOCK_BYTES) * CHECKSUM_BYTES);
 
-  constructor(private readonly system: SystemCalls) {}
+  constructor(
+    private readonly system: SystemCalls,
+    key: Buffer,
+  ) {
+    this.#key = createSecretKey(key);
+  }
 
   /** Returns what the receiver has after these writes, once it has set the size. */
   sendChanged(file: Descriptor, stats: Stats, sent: SentBlocks, output: BlockOutput): SentBlocks {

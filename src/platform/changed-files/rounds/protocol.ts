@@ -1,0 +1,50 @@
+// What swarmd and its copy process say to each other about standby copies.
+import type { Pause } from '../pause.js';
+
+/** A volume of a unit, on either node. */
+export interface RoundPlace {
+  /** The directory with its files. */
+  readonly root: string;
+  /** The directory beside them, which no container sees. It is removed with the volume. */
+  readonly beside: string;
+}
+
+export interface RoundVolume extends RoundPlace {
+  /** The id of the round that the standby has. Empty if it has none, whatever files it has. */
+  readonly base: string;
+}
+
+/** One past instant of a volume. */
+export interface Round {
+  readonly id: string;
+  /** It has all writes before this time. */
+  readonly atMs: number;
+  /** The entry in the volume's list of copies from which the files come. */
+  readonly copyId: string;
+}
+
+export interface PassCost {
+  /** The processor time. A pause would take as long for the same files. */
+  readonly workMs: number;
+  /** The index of the volume that has taken most of it. */
+  readonly slowest: number;
+}
+
+/** The calls that send write to standard output, and `receive` reads standard input. */
+export interface RoundCalls {
+  beginRound(volumes: readonly RoundVolume[]): void;
+  livePass(): PassCost;
+  /** Whether the files are as they were sent, so that no pause is needed. */
+  isInstant(): boolean;
+  /** Only reads. */
+  pausedPass(pause: Pause): void;
+  /** Sends what the pause has read. Returns whether that completes an instant. */
+  afterPause(): boolean;
+  endRound(id: string): void;
+  /** Sends the ledger of a standby's files. */
+  describe(root: string): void;
+  receive(volumes: readonly (RoundVolume & { readonly round: Round })[]): void;
+  /** Finishes or drops an interrupted round. */
+  settle(order: { readonly places: readonly RoundPlace[]; readonly verifies: boolean }): void;
+  usedMs(): number;
+}
