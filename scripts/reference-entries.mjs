@@ -290,6 +290,17 @@ export const LABELS = {
   'data.move': ['local volume, container', 'nodes', 'the [move of a volume](volumes.md#move-a-volume) that created it'],
   'data.old-copy': ['local volume', 'nodes', 'what an [old copy](old-copies.md) has'],
   'data.old-copy.stack': ['local volume', 'nodes', 'the stack of an old copy'],
+  standby: [
+    'volume, node',
+    USER,
+    '`off`, `on`, or an interval such as `10m` for its [standby copy](standby-copies.md). On a node: `off`',
+  ],
+  'standby.of': ['local volume', 'nodes', 'the stack of a standby copy'],
+  'standby.traffic': [
+    'cluster',
+    '`swarmctl cluster update`',
+    'the bytes that each node may send for standby copies in a day',
+  ],
   folders: [
     'container',
     '`swarmctl stack deploy`',

@@ -32,6 +32,7 @@ export * as raftpb from './gen/raftpb/raft_pb.js';
 export * from './gen/swarmkit/v1/copies_pb.js';
 export * from './gen/swarmkit/v1/data_loss_pb.js';
 export * from './gen/swarmkit/v1/spread_volumes_pb.js';
+export * from './gen/swarmkit/v1/standby_copies_pb.js';
 export * from './gen/swarmkit/v1/earlier_copies_pb.js';
 export * from './gen/swarmkit/v1/data_pb.js';
 export * from './gen/swarmkit/v1/notices_pb.js';

@@ -19,6 +19,7 @@ import { isStopped } from '../specs/stops.js';
 import { checkVersion, serviceOf, versionOf, type ActionContext } from './action-context.js';
 import { planTest, startTest } from './backups.js';
 import { planRun, startRun } from './cron-jobs.js';
+import { failOver, planFailover } from './failovers.js';
 import { callOf, isLeaderOurs, type Manager } from './manager.js';
 import type { Action, Plan } from './model/details.js';
 import type { NodeRow, TaskRow } from './model/rows.js';
@@ -34,7 +35,10 @@ const NUMBER_MAX = 1_000_000;
 /** Maximum number of tasks that the plan of a drain names. */
 const TASKS_NAMED = 5;
 
-type SimpleAction = Exclude<Action, StopAction | { readonly kind: 'run' | 'rollback-stack' | 'test-backup' }>;
+type SimpleAction = Exclude<
+  Action,
+  StopAction | { readonly kind: 'run' | 'rollback-stack' | 'test-backup' | 'fail-over' }
+>;
 type ServiceAction = Extract<SimpleAction, { readonly service: string }>;
 type NodeAction = Extract<Action, { readonly node: string }>;
 
@@ -51,6 +55,7 @@ export const ACTION_TARGETS: Readonly<Record<Action['kind'], string | undefined>
   'restart-stack': 'stack',
   'rollback-stack': 'stack',
   'test-backup': 'volume',
+  'fail-over': 'stack',
   drain: 'node',
   activate: 'node',
   rebalance: undefined,
@@ -80,6 +85,7 @@ function wholeNumber(name: string, value: unknown): number {
 export async function planAction(action: Action, context: ActionContext): Promise<Plan> {
   if (action.kind === 'rebalance') return planRebalance(context);
   if (action.kind === 'test-backup') return planTest(action, context);
+  if (action.kind === 'fail-over') return planFailover(action, context);
   if (isStopAction(action)) return planStop(action, context);
   if (action.kind === 'run') return planRun(action, context);
   if (action.kind === 'rollback-stack') return planStackRollback(action, context);
@@ -101,6 +107,7 @@ export async function perform(
 
 async function change(action: Action, version: string, context: ActionContext<Manager>, lose: string[]): Promise<void> {
   if (action.kind === 'test-backup') return startTest(action, context);
+  if (action.kind === 'fail-over') return failOver(action, version, context);
   if (isStopAction(action)) return performStop(action, version, context);
   if (action.kind === 'run') return startRun(action, version, context);
   if (action.kind === 'rollback-stack') return rollStackBack(action, version, context, lose);

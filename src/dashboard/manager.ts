@@ -38,7 +38,7 @@ export interface Manager {
   readonly control: RpcClient<typeof Control>;
   readonly data: Pick<RpcClient<typeof Data>, 'listData'>;
   readonly deployments: Pick<RpcClient<typeof Deployments>, 'planRollback' | 'rollbackStack'> & VerbCalls;
-  readonly restores: Pick<RpcClient<typeof Restores>, 'listSnapshots' | 'testBackup'>;
+  readonly restores: Pick<RpcClient<typeof Restores>, 'listSnapshots' | 'testBackup' | 'planRestore' | 'startRestore'>;
   readonly watch: RpcClient<typeof Watch>;
   readonly explain: RpcClient<typeof Explain>;
   readonly history: Pick<RpcClient<typeof History>, 'readTimeline' | 'readChart'>;
@@ -55,12 +55,12 @@ export interface Manager {
 
 export function managerAt(channel: RpcChannel, store?: Pick<Store, 'view' | 'watch'>): Manager {
   const { planRollback, rollbackStack, stopStack, startStack, restartStack } = createClient(Deployments, channel);
-  const { listSnapshots, testBackup } = createClient(Restores, channel);
+  const { listSnapshots, testBackup, planRestore, startRestore } = createClient(Restores, channel);
   return {
     control: createClient(Control, channel),
     data: { listData: createClient(Data, channel).listData },
     deployments: { planRollback, rollbackStack, stopStack, startStack, restartStack },
-    restores: { listSnapshots, testBackup },
+    restores: { listSnapshots, testBackup, planRestore, startRestore },
     watch: createClient(Watch, channel),
     explain: createClient(Explain, channel),
     history: createClient(History, channel),

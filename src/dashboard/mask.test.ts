@@ -4,6 +4,8 @@ import {
   create,
   ListSnapshotsResponseSchema,
   SubscribeLogsMessageSchema,
+  PlanRestoreResponseSchema,
+  StartRestoreResponseSchema,
   TestBackupResponseSchema,
   type Service,
 } from '../api/index.js';
@@ -77,6 +79,7 @@ const ACTIONS: readonly (readonly [Action, string])[] = [
   [{ kind: 'restart-stack', stack: 'shop' }, 'stack restart shop'],
   [{ kind: 'run', service: 'backup' }, 'starts now'],
   [{ kind: 'test-backup', volume: 'data' }, 'data restore data --test'],
+  [{ kind: 'fail-over', stack: 'shop' }, 'data on node-2 gets its standby copy of 1970-01-01 00:01:00 UTC'],
   [{ kind: 'drain', node: 'node1' }, 'node drain node-1'],
   [{ kind: 'activate', node: 'node1' }, 'new tasks again'],
   [{ kind: 'rebalance' }, 'spread evenly'],
@@ -181,6 +184,11 @@ async function markedWorld(hasStore: boolean): Promise<ServedSwarm> {
           tests: [{ results: [{ snapshotId: 'aa', error: 'it failed', errorLines: [`${MARKER}-row`] }] }],
         }),
       testBackup: async () => create(TestBackupResponseSchema),
+      planRestore: async () =>
+        create(PlanRestoreResponseSchema, {
+          restore: { volumes: [{ place: { volume: 'data' }, nodeName: 'node-2', standbyAt: { seconds: 60n } }] },
+        }),
+      startRestore: async () => create(StartRestoreResponseSchema),
     },
     logs: {
       async *subscribeLogs() {

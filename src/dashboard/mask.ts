@@ -78,7 +78,9 @@ function maskedManager(manager: Manager): MaskedManager {
     control: wrapped(control, (call, name) => (/^(get|list)/.test(name) ? maskedCall(call) : refusedCall(name))),
     data: wrapped(data, maskedCall),
     deployments: wrapped(deployments, (_call, name) => refusedCall(name)),
-    restores: wrapped(restores, (call, name) => (name === 'listSnapshots' ? maskedCall(call) : refusedCall(name))),
+    restores: wrapped(restores, (call, name) =>
+      ['listSnapshots', 'planRestore'].includes(name) ? maskedCall(call) : refusedCall(name),
+    ),
     watch: wrapped(watch, maskedCall),
     explain: wrapped({ ...explain, explainTask: (...given) => explained(manager, ...given) }, maskedCall),
     history: wrapped(manager.history, maskedCall),

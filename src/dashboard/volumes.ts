@@ -9,6 +9,7 @@ import {
   type DataVolume,
   type Mount,
   type Service,
+  type StandbyStatus,
   type Volume,
 } from '../api/index.js';
 import { unlessUnknown } from '../features/leader-abilities.js';
@@ -89,11 +90,16 @@ function recordedRow(volume: DataVolume): VolumeRow {
       sizeNote,
       ...(sizeBytes !== undefined && { size }),
       ...(job !== undefined && { backup }),
+      ...(volume.standby && { standby: standbyDetail(volume.stack, volume.standby) }),
       ...(volume.backupTest && { test: testDetail(volume.backupTest) }),
     },
     services: volume.services,
     nodes: [nodeId],
   };
+}
+
+function standbyDetail(stack: string, { hostname, at, note, isNeeded }: StandbyStatus) {
+  return { stack, hostname, atMs: msFromTimestamp(at), note, isNeeded };
 }
 
 function testDetail({ restoredAt, hasFailed, isOff, isRequested, postponed }: BackupTestStatus) {

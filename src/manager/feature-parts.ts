@@ -230,7 +230,12 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       onLeader: [deployments.history, deployments, deployments.releases],
     },
     { name: 'inventory', services: [inventory.service()], onLeader: [ports] },
-    { name: 'data', services: [data.service(), data.checks()], onLeader: [data] },
+    {
+      name: 'data',
+      services: [data.service(), data.checks()],
+      onLeader: [data],
+      readings: () => standbyReadings(data),
+    },
     { name: 'folders', services: folderServices(folders), onLeader: [new FolderKeeper(folders)] },
     { name: 'restores', services: [restores.service()], onLeader: [restores] },
     { name: 'backups', services: [swarmBackups.service()], onLeader: [swarmBackups] },
@@ -361,4 +366,14 @@ export function createTunnels(
     offer: (nodeId, value) =>
       agents.listener(nodeId, 'takesTunnels')?.requests.push({ request: { case: 'tunnelOffer', value } }) === true,
   });
+}
+
+function standbyReadings(data: DataServer): readonly Reading[] {
+  const help = 'How old the standby copy of a volume is. Infinite if it should have one, and has none.';
+  return [...data.standbyAges()].map(([volume, ms]) => ({
+    name: 'swarm_standby_age_seconds',
+    help,
+    labels: { volume },
+    value: ms / 1_000,
+  }));
 }

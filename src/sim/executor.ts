@@ -15,6 +15,7 @@ import {
   create,
   HealthWait,
   LogStream,
+  EngineDescriptionSchema,
   NodeDescriptionSchema,
   NodeInventorySchema,
   TaskSchema,
@@ -42,6 +43,7 @@ import { SimCompose } from './compose.js';
 import { fillFolders } from './folder-volumes.js';
 import { handBack } from './handback.js';
 import { containerFilesOf, newImageVolumes, removeImageVolumes } from './image-volumes.js';
+import { abilityLabels, CONTAINERS_ABILITY } from '../specs/abilities.js';
 import { SimVolumes } from './local-volumes.js';
 import { simulatedAccess, type SimCommand } from './task-access.js';
 
@@ -173,6 +175,13 @@ export class SimExecutor implements Executor {
     if (this.containerFiles !== undefined) next.reportFiles();
     this.#engine = { containers: new Map(), isAway: false };
     return next;
+  }
+
+  /** Has the node say that it runs containers, so that it keeps standby copies. Call it before the node connects. */
+  announceContainers(): void {
+    const engine = this.description.engine ?? create(EngineDescriptionSchema);
+    const labels = { ...engine.labels, ...abilityLabels([CONTAINERS_ABILITY]) };
+    this.description = { ...this.description, engine: { ...engine, labels } };
   }
 
   /** Lets the host run Compose projects, which the swarm can take over. Call it before the agent is created. */

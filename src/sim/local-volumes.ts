@@ -13,6 +13,7 @@ import { Code, OneAtATime, sleep, SwarmError, type Clock } from '../base/index.j
 import { DIRECTORY_LABEL, stampFields } from '../features/data/model/index.js';
 import type { VolumeEntry } from '../features/inventory/model/index.js';
 import { isAnonymousName } from '../specs/kept-mounts.js';
+import { SimStandbys } from './standby-files.js';
 
 /** Time of a call to the engine, and to read one file. */
 const CALL_MS = 10;
@@ -56,6 +57,7 @@ export class SimVolumes implements LocalVolumes {
   readonly envFiles = new Map<string, string>();
   /** Set on a host that has Compose. */
   handBack?: NonNullable<LocalVolumes['handBack']>;
+  readonly standbys: SimStandbys;
   readonly turns = new OneAtATime();
   /** By the name of the container. */
   readonly users = new Map<string, SimUser>();
@@ -98,7 +100,9 @@ export class SimVolumes implements LocalVolumes {
     },
   };
 
-  constructor(private readonly clock: Clock) {}
+  constructor(private readonly clock: Clock) {
+    this.standbys = new SimStandbys(this, clock);
+  }
 
   /** Creates the volume if it is missing. */
   ensure(name: string, labels: LocalVolume['labels'] = {}): SimVolume {

@@ -45,7 +45,7 @@ it('measures big volumes one at a time in the background, rests, and shows the a
   expect(await dialogue.answer('data ls -q')).toMatch(/^files\npg\nwal/);
   expect(measured.begun).toBe(0);
   const first = await dialogue.answer('data ls');
-  expect(first).toMatch(/files +w2 +ready +web +95.37 MiB +no job\npg +w1 +ready +db +unknown/);
+  expect(first).toMatch(/files +w2 +ready +web +95.37 MiB +no job +none\npg +w1 +ready +db +unknown/);
   expect(first).toContain('the size of pg is unknown: it is being measured');
   await dialogue.answer('advance 170s');
   expect(await dialogue.answer('data ls')).toMatch(/pg +w1 +ready +db +95.37 MiB \(2 minutes ago\)/);

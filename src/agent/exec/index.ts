@@ -15,6 +15,7 @@ export * from './problems.js';
 export * from './usage.js';
 export * from './volume-paths.js';
 export type * from './probes.js';
+export type * from './standby-files.js';
 export * from './storage.js';
 export type * from './container-files.js';
 export type * from './volume-changes.js';

@@ -2,12 +2,15 @@ import type { ConflictChoice, FileConflict, HandbackOrder, NodeVolume, VolumeCon
 import type { OneAtATime } from '../../base/index.js';
 import type { MountedFiles } from './mounted-files.js';
 import type { NodeContainers } from './node-containers.js';
+import type { StandbyFiles } from './standby-files.js';
 import type { VolumeStamps, VolumeUser } from './volume-stamps.js';
 
 /** The named volumes of this node's engine, as far as moves need them. One caller at a time works on a volume. */
 export interface LocalVolumes {
   readonly stamps: VolumeStamps;
   readonly files: MountedFiles;
+  /** Absent if the node lacks the program that copies files. */
+  readonly standbys?: StandbyFiles | undefined;
   /** Absent if the node runs nothing but tasks. */
   readonly containers?: NodeContainers;
   /**

@@ -46,6 +46,7 @@ export type Action =
   /** Starts a run of a cron job. */
   | { readonly kind: 'run'; readonly service: string }
   | { readonly kind: 'rollback-stack'; readonly stack: string; readonly revision: number; readonly prune?: boolean }
+  | { readonly kind: 'fail-over'; readonly stack: string }
   | { readonly kind: 'test-backup'; readonly volume: string }
   | { readonly kind: 'drain'; readonly node: string }
   | { readonly kind: 'activate'; readonly node: string }

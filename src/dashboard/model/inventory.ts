@@ -128,6 +128,14 @@ export interface DataDetail {
   readonly sizeNote: string;
   /** Absent if the leader cannot tell. `job` is empty without one, and `succeededMs` is 0 until a run has succeeded. */
   readonly backup?: { readonly job: string; readonly succeededMs: number; readonly hasFailed: boolean };
+  /** Absent if the leader cannot tell. `StandbyStatus` explains the fields, and `atMs` is 0 without a time. */
+  readonly standby?: {
+    readonly stack: string;
+    readonly hostname: string;
+    readonly atMs: number;
+    readonly note: string;
+    readonly isNeeded: boolean;
+  };
   /** Absent without a backup that the swarm can restore. `restoredMs` is 0 until one has been restored. */
   readonly test?: {
     readonly restoredMs: number;

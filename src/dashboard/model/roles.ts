@@ -24,6 +24,7 @@ export const ACTION_RIGHTS: Readonly<Record<Action['kind'], Right>> = {
   'restart-stack': 'deploy',
   'rollback-stack': 'deploy',
   'test-backup': 'operate',
+  'fail-over': 'operate',
   drain: 'operate',
   activate: 'operate',
   rebalance: 'operate',

@@ -96,7 +96,7 @@ function Content({
   if (isUnread(props.swarm)) return <Unread {...props} />;
   switch (view) {
     case 'now':
-      return <Now {...props} />;
+      return <Now {...props} act={act} />;
     case 'map':
       return <MapView {...props} filter={filter} />;
     case 'services':

@@ -4,8 +4,9 @@ import { listedServices } from '../model/service-state.js';
 import { isLive, kindOf } from '../model/task-kind.js';
 import { number, withSocket } from '../model/text.js';
 import { underWay } from '../model/verdict.js';
+import { Failovers } from './failovers.js';
 import { useHistory, What } from './history.js';
-import { Command, Empty, Mark, Since, type ViewProps } from './parts.js';
+import { Command, Empty, Mark, Since, type ObjectProps, type ViewProps } from './parts.js';
 import { PathCheck } from './path-check.js';
 import { Problems } from './problems.js';
 
@@ -14,12 +15,13 @@ const LATELY_MAX = 8;
 const LATELY_POLL_MS = 5_000;
 
 /** The first page: what is wrong, since when, why, and what to do. */
-export function Now(props: ViewProps): JSX.Element {
+export function Now(props: ViewProps & Pick<ObjectProps, 'act'>): JSX.Element {
   const { swarm, nowMs } = props;
   const going = underWay(swarm, nowMs);
   return (
     <>
       <Judgement {...props} />
+      {swarm.health.findings.some(({ id }) => /^data-(node|volume):/.test(id)) && <Failovers {...props} />}
       {going.length > 0 && (
         <ul class="going">
           {going.map(({ text, href }) => (

@@ -6,7 +6,7 @@ import { Asked } from './asked.js';
 import { breakable, Empty, Mark, ServiceLinks, type ObjectProps } from './parts.js';
 import { Problems } from './problems.js';
 import { Table, type Column } from './table.js';
-import { Backup, LastRestore } from './volumes.js';
+import { Backup, LastRestore, Standby } from './volumes.js';
 
 /** Each listing runs a job that reads the repository, so it is mostly repeated when a backup or a test has ended. */
 const SNAPSHOTS_PERIOD_MS = 15 * 60_000;
@@ -90,6 +90,12 @@ function Details(props: VolumeProps & { readonly services: readonly string[] }):
           <dt>used by</dt>
           <dd>
             <ServiceLinks names={services} />
+          </dd>
+        </div>
+        <div>
+          <dt>standby copy</dt>
+          <dd>
+            <Standby data={data} nowMs={nowMs} />
           </dd>
         </div>
         <div>

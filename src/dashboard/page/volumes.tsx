@@ -27,6 +27,7 @@ export function Volumes({ swarm, nowMs, filter }: ViewProps & { readonly filter:
     { title: 'Used by', class: 'text', cell: ({ services }) => <ServiceLinks names={services} /> },
     { title: 'Nodes', class: 'text', cell: (volume) => <Links links={nodesOf(volume)} none="none" /> },
     { title: 'Size', cell: (volume) => <Size volume={volume} nowMs={nowMs} /> },
+    { title: 'Standby', cell: ({ data }) => data && <Standby data={data} nowMs={nowMs} /> },
     { title: 'Last backup', cell: ({ data }) => data && <Backup data={data} nowMs={nowMs} /> },
     { title: 'Last restore', cell: ({ data }) => data && <LastRestore data={data} nowMs={nowMs} /> },
   ];
@@ -87,6 +88,22 @@ function Size({ volume, nowMs }: { readonly volume: VolumeRow; readonly nowMs: n
     <>
       <span title={sizeNote}>{size === undefined ? 'unknown' : bytes(size.bytes)}</span>
       <Aside text={size === undefined || nowMs - size.atMs < FRESH_MS ? '' : ago(size.atMs, nowMs)} />
+    </>
+  );
+}
+
+export function Standby({
+  data: { standby },
+  nowMs,
+}: {
+  readonly data: DataDetail;
+  readonly nowMs: number;
+}): JSX.Element {
+  if (standby === undefined) return <span class="quiet">unknown</span>;
+  return (
+    <>
+      <span>{[standby.hostname, ago(standby.atMs, nowMs)].filter(Boolean).join(', ') || 'none'}</span>
+      <Aside text={standby.note} />
     </>
   );
 }

@@ -50,6 +50,8 @@ import { removeBoundFiles } from './containers/bound-files.js';
 import { DockerStorage } from './storage.js';
 import { EngineUsage } from './containers/usage.js';
 import { TaskAsides } from './volumes/task-asides.js';
+import { EngineStandbys } from './volumes/standby-files.js';
+import { WriterPauses } from './volumes/writer-pauses.js';
 import { EngineVolumeChanges } from './volumes/volume-changes.js';
 
 /** Directory for secrets on machines without an in-memory file system, where secrets are refused. */
@@ -101,10 +103,11 @@ export class DockerExecutor implements Executor {
     const asides = new TaskAsides(this.#engine, this.localVolumes, options.stateDir);
     this.containerFiles = new EngineContainerFiles(this.#engine, asides);
     this.#pauses = new ContainerPauses(this.#engine, options.stateDir);
-    this.volumeChanges =
-      options.copyProgram === undefined
-        ? undefined
-        : new EngineVolumeChanges(this.#engine, this.localVolumes.files, this.#pauses, options.copyProgram);
+    if (options.copyProgram !== undefined) {
+      const pauses = new WriterPauses(this.#engine, this.localVolumes.files, this.#pauses);
+      this.volumeChanges = new EngineVolumeChanges(this.#engine, pauses, options.copyProgram);
+      this.localVolumes.standbys = new EngineStandbys(this.#engine, this.localVolumes, pauses, options.copyProgram);
+    }
     this.storage = new DockerStorage(this.#engine);
     this.space = this.#engine.sharedFiles ? () => measureDisk(this.#engine.dataDir) : undefined;
     this.#imageDisk = new ImageDisk(this.#engine);

@@ -12,6 +12,9 @@ import {
   IMAGE_VOLUME_LABEL,
   OLD_COPY_LABEL,
   OLD_COPY_STACK_LABEL,
+  STANDBY_LABEL,
+  STANDBY_OF_LABEL,
+  STANDBY_TRAFFIC_LABEL,
 } from './model/index.js';
 
 /** Declares the labels and RPC services of this feature. {@link Feature} explains the fields. */
@@ -32,6 +35,9 @@ export const data: Feature = {
     [DATA_MOVE_LABEL]: { deploy: 'admin' },
     [OLD_COPY_LABEL]: { deploy: 'admin' },
     [OLD_COPY_STACK_LABEL]: { deploy: 'admin' },
+    [STANDBY_LABEL]: { deploy: 'free' },
+    [STANDBY_OF_LABEL]: { deploy: 'admin' },
+    [STANDBY_TRAFFIC_LABEL]: { deploy: 'admin' },
   },
   services: () => [
     {

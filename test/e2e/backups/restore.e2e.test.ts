@@ -57,6 +57,8 @@ requires(NEEDED)('restores from an S3 server', () => {
         control('stack deploy shop --yes'),
         small.swarmctl(staging.swarmd, 'stack deploy shop --yes'),
       ]);
+      // Otherwise lost volumes would get their standby copies.
+      await control('cluster update --standby-traffic 0');
       await control('node activate m1');
       writer = new NumberWriter(address, shop.stores);
     }, LONG.timeout);

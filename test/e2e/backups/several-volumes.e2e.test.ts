@@ -111,6 +111,8 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true, openl
         ]);
         const { address } = manager.namespace;
         await manager.docker.ok(words(`swarm init --advertise-addr ${address} --availability drain`));
+        // Otherwise lost volumes would get their standby copies.
+        await swarmctl('cluster update --standby-traffic 0');
         const token = await manager.docker.ok(words('swarm join-token --quiet worker'));
         await worker.docker.ok(words(`swarm join --token ${token} ${address}:2377`));
         await nodeIs(manager.docker, 'w1', 'Ready');

@@ -55,6 +55,8 @@ requires(NEEDED)('real applications', () => {
       await joinWorker(manager, lost);
       await symlink(NEWEST_CLI, `${home}/docker`);
       await symlink(NEWEST_PLUGINS, `${home}/cli-plugins`);
+      // Otherwise lost volumes would get their standby copies.
+      await control('cluster update --standby-traffic 0');
     }, LONG.timeout);
 
     const bases = CHOSEN.flatMap(([, { base }]) => base ?? []);

@@ -2,6 +2,7 @@ import { chown, writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { isStandbyName } from '../../../src/features/data/model/restore-volumes.js';
 import { RestoreProject } from '../../support/backups/restore-project.js';
 import type { Case } from '../../support/compose-comparison/case.js';
 import { fileOf } from '../../support/compose-comparison/project.js';
@@ -122,7 +123,10 @@ requires({ ...MACHINES, newestClients: true })("a project's defaults", () => {
       const service = { environment: { VERSION: `${version}` }, stop_signal: 'SIGKILL', deploy: on('w1') };
       return { services: { app: service, tidy: { ...service, command: ['sleep', '9999'] } } };
     };
-    const copies = async () => (await w1.docker.ok(words('volume ls -q -f name=notes_'))).split('\n').filter(Boolean);
+    const copies = async () =>
+      (await w1.docker.ok(words('volume ls -q -f name=notes_')))
+        .split('\n')
+        .filter((name) => name !== '' && !isStandbyName(name));
     const read = (volume: string) => w1.docker.ok(words(`run --rm -v ${volume}:/old busybox cat /old/files/note`));
     const keeps = (...texts: string[]) =>
       eventually(async () => expect((await Promise.all((await copies()).map(read))).sort()).toEqual(texts), HEAVY);

@@ -4,6 +4,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
+import { isStandbyName } from '../../../src/features/data/model/restore-volumes.js';
 import { words, type DockerCli } from '../../support/engines/docker-cli.js';
 import { NO_FIREWALL, type Dockerd, type DockerdOptions } from '../../support/engines/dockerd.js';
 import { useLab } from '../../support/lab/lab.js';
@@ -109,7 +110,8 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
 
   const rootOn = ({ dockerd }: EngineHost): string => `${dockerd.directory}/data/volumes/shop_pg/_data`;
   const filesOn = (host: EngineHost): Promise<string> => shell(LIST, { root: rootOn(host) });
-  const volumesOn = (host: EngineHost) => lab.cli(cli, host.dockerd).lines(words('volume ls --quiet'));
+  const volumesOn = async (host: EngineHost) =>
+    (await lab.cli(cli, host.dockerd).lines(words('volume ls --quiet'))).filter((name) => !isStandbyName(name));
   const deploy = () => docker.ok(words('stack deploy --resolve-image never -c - shop'), { stdin: STACK });
 
   async function restsOn({ name }: Host): Promise<void> {

@@ -36,6 +36,8 @@ requires({ ...MACHINES, newestClients: true, restic: true })('the rows that were
     writeFileSync(`${swarm.projects}/restic.env`, `RESTIC_REPOSITORY=${swarm.repository.url}\nRESTIC_PASSWORD=word\n`);
     await swarm.swarmctl('cluster backup --to restic.env --recovery-file recovery.env');
     writeCheckout(`${swarm.projects}/shop`, { 'compose.yaml': JSON.stringify(SHOP) });
+    // Otherwise lost volumes would get their standby copies.
+    await swarm.swarmctl('cluster update --standby-traffic 0');
     await swarm.swarmctl('stack deploy shop --yes', 'shop');
     await write('m1', 'saved');
     await join('w2');

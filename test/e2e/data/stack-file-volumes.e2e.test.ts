@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises';
 
 import { beforeAll, expect, it } from 'vitest';
 
+import { isStandbyName } from '../../../src/features/data/model/restore-volumes.js';
 import { words } from '../../support/engines/docker-cli.js';
 import { addSwarmd, joinWorker, MACHINES, startMachine, type OurMachine } from '../../support/installation/machines.js';
 import { useLab } from '../../support/lab/lab.js';
@@ -42,7 +43,8 @@ requires({ ...MACHINES, newestClients: true })('the volumes of a stack file with
     await joinWorker(m1, w1);
   }, LONG.timeout);
 
-  const volumesOn = ({ engine }: OurMachine) => engine.lines(words('volume ls --quiet'));
+  const volumesOn = async ({ engine }: OurMachine) =>
+    (await engine.lines(words('volume ls --quiet'))).filter((name) => !isStandbyName(name));
   const rowsOn = ({ engine }: OurMachine) =>
     engine.lines(words('run --rm --network none --volume shop_pg:/data busybox cat /data/rows'));
   const setAvailability = (node: string, to: string) => m1.docker.ok(words(`node update --availability ${to} ${node}`));

@@ -2,6 +2,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 
 import { beforeAll, describe, expect, it } from 'vitest';
 
+import { isStandbyName } from '../../../src/features/data/model/restore-volumes.js';
 import { words } from '../../support/engines/docker-cli.js';
 import { useLab } from '../../support/lab/lab.js';
 import { startPebble } from '../../support/proxy/pebble.js';
@@ -63,7 +64,10 @@ requires(PROXY_LAB)('a staging copy', () => {
     const volumes = () =>
       Promise.all(
         swarm.hosts.map(async ({ docker }) =>
-          (await docker.ok(words('volume ls -q'))).split('\n').filter(Boolean).sort(),
+          (await docker.ok(words('volume ls -q')))
+            .split('\n')
+            .filter((name) => name !== '' && !isStandbyName(name))
+            .sort(),
         ),
       );
 

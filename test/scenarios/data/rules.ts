@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 
 import { containerOfSpec, type Task } from '../../../src/api/index.js';
-import { isAsideName } from '../../../src/features/data/model/index.js';
+import { baseName, isAsideName, isStandbyName } from '../../../src/features/data/model/index.js';
 import { DATA_PATH, IMAGE, isStaging } from '../careless/project.js';
 import type { ServiceWorld } from '../harness/service-world.js';
 import type { Copy } from '../judge/copies.js';
@@ -95,10 +95,11 @@ export class DataRules {
   atRest(): void {
     for (const node of NODES) {
       for (const [volume, { files }] of this.world.host(node).executor.localVolumes.volumes) {
+        const source = isStandbyName(volume) ? baseName({ name: volume }) : volume;
         // A task that was prepared and never started leaves an empty volume.
-        const isWhole = files.length === 0 || this.#states.get(volume)?.has(files.join(' ')) === true;
+        const isWhole = files.length === 0 || this.#states.get(source)?.has(files.join(' ')) === true;
         assert(isWhole || isAsideName(volume), `${volume} on ${node} is damaged: ${files.join(' ')}`);
-        assert(!this.#deleted.has(volume), `${volume} on ${node} is left over`);
+        assert(!this.#deleted.has(source), `${volume} on ${node} is left over`);
       }
     }
   }

@@ -56,6 +56,7 @@ export class SimStage implements Stage {
   async start(): Promise<void> {
     await this.world.start();
     for (const node of NODES) await this.world.addNode(node, {}, {});
+    for (const node of NODES) this.world.host(node).executor.announceContainers();
     // Moves from and to such a node stop the tasks for the whole copy.
     this.world.host(NODES[2]).executor.localVolumes.canCopyLive = randomInt(this.random, 3) > 0;
     await this.pass(1_000);

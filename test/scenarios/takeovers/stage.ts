@@ -57,6 +57,7 @@ export class WritingStage<App extends Application> implements ShellStage, Faulty
   }
 
   async start(): Promise<void> {
+    this.swarm.keepsStandbys = true;
     await this.swarm.start(this.nodes);
     this.swarm.shell.judge = this.judge;
     for (const node of this.nodes) Object.assign(this.swarm.compose(node).script, this.#composeScript(node));

@@ -47,6 +47,7 @@ export class ComposeSwarm {
   readonly #checkouts = new Map<string, Checkout>();
   /** What the terminal can read, by path. */
   readonly #files = new Map<string, string | Uint8Array>();
+  keepsStandbys = false;
   #shell: Shell | undefined;
 
   constructor(
@@ -61,6 +62,7 @@ export class ComposeSwarm {
     const { cluster } = this;
     for (const name of nodes) {
       const machine = name === NODES[0] ? cluster.addManager() : cluster.addWorker();
+      if (this.keepsStandbys) machine.executor.announceContainers();
       const compose = machine.executor.installCompose();
       compose.hasRegistry = this.hasRegistry;
       if (this.reportsFiles) machine.executor.reportFiles();

@@ -31,6 +31,7 @@ import { ago } from '../render/human.js';
 import { renderJson } from '../render/json.js';
 import { renderPage } from '../render/page.js';
 import { logDriverOf } from '../service/log-driver.js';
+import { STANDBY_TRAFFIC_LABEL } from '../../../features/data/model/index.js';
 import type { Session } from '../session.js';
 import { badValue, UsageError } from '../usage-error.js';
 import { parseCount, parseSize } from '../values/amounts.js';
@@ -57,6 +58,7 @@ interface UpdateFlags extends NetworkOptionFlags {
   readonly keepImages?: string;
   readonly keepLogs?: string;
   readonly keepLogsSize?: string;
+  readonly standbyTraffic?: string;
   readonly certexpiry?: string;
   readonly externalCa?: readonly string[];
   readonly heartbeatperiod?: string;
@@ -87,6 +89,10 @@ export function addClusterCommands(program: Program, files: BackupFiles): void {
         new Option('--keep-images <duration>', 'how long nodes keep unused images: 168h, 7d or forever'),
         new Option('--keep-logs <duration>', 'how long nodes store logs (14d unless changed)'),
         new Option('--keep-logs-size <size>', 'disk space for stored logs on each node (1GiB unless changed)'),
+        new Option(
+          '--standby-traffic <size>',
+          'what each node may send for standby copies in a day (50GiB unless changed); 0 keeps none',
+        ),
         new Option('--certexpiry <duration>', 'validity of node certificates (stock default 2160h)'),
         repeatedOption('--external-ca <ca>', 'signing service: protocol=cfssl,url=https://…; may be repeated'),
         new Option('--heartbeatperiod <duration>', 'agent heartbeat interval'),
@@ -215,6 +221,7 @@ const FLAG_NAMES: Readonly<Record<keyof UpdateFlags, string>> = {
   keepImages: '--keep-images',
   keepLogs: '--keep-logs',
   keepLogsSize: '--keep-logs-size',
+  standbyTraffic: '--standby-traffic',
   networkOpt: '--network-opt',
   networkOptRm: '--network-opt-rm',
 };
@@ -240,7 +247,7 @@ function withSettings(
     ...(externalCa === undefined ? {} : { externalCas }),
   };
   return {
-    ...withKeepLogs(withKeepImages(spec, flags.keepImages), flags),
+    ...withKeepLogs(withKeepImages(withStandbyTraffic(spec, flags.standbyTraffic), flags.keepImages), flags),
     caConfig,
     ...(taskhistory === undefined
       ? {}
@@ -259,6 +266,11 @@ function withKeepImages(spec: ClusterSpec, given: string | undefined): ClusterSp
   if (given === undefined) return spec;
   if (parseKeepImages(given) === undefined) throw badValue('--keep-images', given, KEEP_IMAGES_ALLOWED);
   return withLabels(spec, { [KEEP_IMAGES_LABEL]: given.trim().toLowerCase() });
+}
+
+function withStandbyTraffic(spec: ClusterSpec, given: string | undefined): ClusterSpec {
+  if (given === undefined) return spec;
+  return withLabels(spec, { [STANDBY_TRAFFIC_LABEL]: String(parseSize('--standby-traffic', given)) });
 }
 
 function withKeepLogs(spec: ClusterSpec, { keepLogs, keepLogsSize }: UpdateFlags): ClusterSpec {

@@ -9,7 +9,7 @@ import {
   type Notice,
   type DataVolume,
 } from '../../../api/index.js';
-import { argv, commandLine, humanSize, oneLine } from '../../../base/index.js';
+import { argv, commandLine, humanSize, listOf, oneLine } from '../../../base/index.js';
 import {
   assignVolumes,
   backupStateOf,
@@ -54,6 +54,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Size', weight: 4, widthMin: 9 },
   { title: 'Last Backup', weight: 3, widthMin: 14 },
   { title: 'Last Restore', weight: 2, widthMin: 14 },
+  { title: 'Standby', weight: 4, widthMin: 14 },
 ];
 
 interface ListFlags {
@@ -157,6 +158,7 @@ async function printVolumes(session: Session, volumes: readonly DataVolume[], is
       sizeText(one, nowMs),
       backupText(one, nowMs),
       restoreText(one, nowMs),
+      standbyText(one, nowMs),
     ]);
   await session.printList({ schema: DataVolumeSchema, objects, columns: COLUMNS, rows }, isQuiet);
   if (session.flags.json) return;
@@ -165,6 +167,10 @@ async function printVolumes(session: Session, volumes: readonly DataVolume[], is
       await session.report.note(oneLine(`the size of ${name} is unknown: ${sizeNote}`));
     if (backupTest?.postponed && !backupTest.isOff)
       await session.report.note(postponedLine(name, backupTest.postponed));
+  }
+  for (const [note, own] of Map.groupBy(volumes, ({ standby }) => standby?.note ?? '')) {
+    if (note !== '')
+      await session.report.note(oneLine(`standby copy of ${listOf(own.map(({ name }) => name))}: ${note}`));
   }
   // A job knows only its own runs. The volume may have had another job, as before its stack was renamed.
   for (const { name, backupJob } of volumes.filter((one) => backupStateOf(one) === 'none by this job')) {
@@ -179,6 +185,11 @@ function sizeText({ sizeBytes, measuredAt }: DataVolume, nowMs: number): string 
   if (sizeBytes === undefined) return 'unknown';
   const isFresh = nowMs - msFromTimestamp(measuredAt) < FRESH_MS;
   return isFresh ? humanSize(sizeBytes) : `${humanSize(sizeBytes)} (${ago(measuredAt, nowMs)})`;
+}
+
+function standbyText({ standby }: DataVolume, nowMs: number): string {
+  if (standby === undefined || standby.hostname === '') return standby ? 'none' : '';
+  return standby.at === undefined ? standby.hostname : `${standby.hostname}, ${ago(standby.at, nowMs)}`;
 }
 
 function restoreText({ backupTest, backedUpAt }: DataVolume, nowMs: number): string {

@@ -60,8 +60,19 @@ export function planNotices(one: RestoredVolume, mode: RestoreMode, shownName: (
   }
   if (mode === RestoreMode.COPY) return [plainNotice(`restoring ${what}`), ...cautions];
   if (mode === RestoreMode.TEST) return [plainNotice(`testing on ${nodeName}: ${what}`), ...cautions];
+  if (one.standbyAt !== undefined)
+    return [
+      plainNotice(
+        `${name} on ${nodeName} gets its standby copy, which lacks what was written after ${standbyTime(one)}`,
+      ),
+    ];
   if (one.lack !== '') return [(losesData(one) ? warningNotice : plainNotice)(`${name} ${withoutSnapshot(one)}`)];
   return [plainNotice(`${name} on ${nodeName} gets ${what ?? earlierFiles(one)}`), ...cautions];
+}
+
+/** In whole seconds, rounded down. */
+function standbyTime({ standbyAt }: RestoredVolume): string {
+  return `${new Date(msFromTimestamp(standbyAt)).toISOString().slice(0, 19)}Z`;
 }
 
 /** What an undo brings back. */
@@ -163,6 +174,7 @@ function resultLine(one: RestoredVolume, mode: RestoreMode): string {
   const { volume, incoming } = place ?? {};
   if (mode === RestoreMode.COPY) return `${incoming} is on ${nodeName}`;
   if (mode === RestoreMode.UNDO) return `${volume} has its earlier files again on ${nodeName}`;
+  if (one.standbyAt !== undefined) return `${volume} is restored on ${nodeName}, as of ${standbyTime(one)}`;
   if (refill === RestoredVolume_Refill.GROUP) return `${volume} is on ${nodeName}, for its group to refill`;
   if (snapshot === undefined) {
     const fresh = refill === RestoredVolume_Refill.NOTHING ? 'and EMPTY' : 'as it was deployed';

@@ -4,7 +4,7 @@ import { access, mkdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
-import type { LocalVolume, LocalVolumes, Measurement, OpenVolume } from '../../../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, Measurement, OpenVolume, StandbyFiles } from '../../../agent/exec/index.js';
 import { VolumeContent, type ConflictChoice, type FileConflict, type HandbackOrder } from '../../../api/index.js';
 import {
   canceled,
@@ -79,6 +79,8 @@ export class EngineVolumes implements LocalVolumes {
   readonly stamps: EngineStamps;
   readonly files: EngineFiles;
   readonly containers: EngineContainers;
+  /** Set by the executor, because rounds need its pauses. */
+  standbys: StandbyFiles | undefined;
   readonly turns = new OneAtATime();
 
   /** @param stateDir holds the list of a large volume's files while it is copied. */
@@ -132,6 +134,11 @@ export class EngineVolumes implements LocalVolumes {
       ...(await this.#freeSpace()),
       remapsUsers: await this.#remapsUsers(signal),
     };
+  }
+
+  /** Whether the files on the disk are as containers see them, and this process may copy them. */
+  async hasDirectAccess(signal: AbortSignal): Promise<boolean> {
+    return (await this.#canCopyLive(signal)) && !(await this.#remapsUsers(signal));
   }
 
   async classify(name: string, signal: AbortSignal): Promise<VolumeContent> {

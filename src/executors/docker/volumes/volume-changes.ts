@@ -7,19 +7,13 @@ import type {
   WatchedVolume,
   WatchRequest,
 } from '../../../agent/exec/index.js';
-import { Code, isSwarmError, refusal, sleep, within } from '../../../base/index.js';
+import { refusal } from '../../../base/index.js';
 import { CopyProcess } from '../../../platform/changed-files/copy-process.js';
-import { tooSlow } from '../../../platform/changed-files/protocol.js';
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
-import type { ContainerPauses } from './container-pauses.js';
 import { containerPath, type Engine } from '../engine/engine.js';
 import type { EngineVolume } from './local-volumes.js';
-import type { EngineFiles } from './mounted-files.js';
-import { planPause } from './pause-plan.js';
 import { clearFiles } from './transfer-files.js';
-
-/** The times of files lag behind the clock by up to one tick of the kernel. */
-const TICK_MS = 12;
+import type { WriterPauses } from './writer-pauses.js';
 
 interface MountingContainer {
   readonly Mounts: readonly { readonly Type: string; readonly Source: string; readonly Destination: string }[] | null;
@@ -35,8 +29,7 @@ export class EngineVolumeChanges implements VolumeChanges {
   /** @param program the program that the copy process runs. */
   constructor(
     private readonly engine: Engine,
-    private readonly files: EngineFiles,
-    private readonly pauses: ContainerPauses,
+    private readonly pauses: WriterPauses,
     private readonly program: string,
   ) {}
 
@@ -49,8 +42,7 @@ export class EngineVolumeChanges implements VolumeChanges {
       const watched: WatchedVolume = {
         rootInode: await copier.call('start', { ...request, source, scratch }, signal),
         copy: (inner) => copier.call('update', undefined, inner),
-        copyPaused: (neededMs, inner, others = []) =>
-          this.pauses.turns.run(() => this.#copyPaused([watched, ...others], neededMs, inner)),
+        copyPaused: (neededMs, inner, others = []) => this.#copyPaused([watched, ...others], neededMs, inner),
         listUnchanged: (name, inner) => copier.call('listUnchanged', name, inner),
         [Symbol.dispose]: () => copier[Symbol.dispose](),
       };
@@ -69,42 +61,23 @@ export class EngineVolumeChanges implements VolumeChanges {
   }
 
   async #copyPaused(volumes: readonly WatchedVolume[], neededMs: number, signal: AbortSignal): Promise<CopiedChanges> {
-    const { clock, client } = this.engine;
     const watches = volumes.flatMap((one) => this.#watches.get(one) ?? []);
-    const shortestMs = Math.min(...watches.map((one) => one.limitMs));
-    const ids = [...new Set((await Promise.all(watches.map(({ volume }) => this.#writersOf(volume, signal)))).flat())];
-    const plan = await planPause(this.engine, ids, { neededMs, limitMs: shortestMs }, signal);
-    const { limitMs } = plan;
-    const guard = { ...plan, engineAddr: client.text };
-    try {
-      await Promise.all(watches.map(({ copier }) => copier.call('guard', guard, signal)));
-      const startMs = clock.monotonicMs();
-      const copied = await this.pauses.during(plan, () => {
-        // Resuming takes about as long as pausing did.
-        const leftMs = Math.max(0, limitMs - 2 * (clock.monotonicMs() - startMs));
-        const sinceMs = Math.floor(clock.nowMs()) + 1;
-        return within(clock, leftMs, signal, async (limited) => {
-          await sleep(clock, TICK_MS, limited);
-          const pause = { sinceMs, untilMs: sinceMs + leftMs };
-          return Promise.all(watches.map(({ copier }) => copier.call('update', pause, limited)));
-        });
-      });
-      const total = (key: 'files' | 'bytes'): number => copied.reduce((sum, one) => sum + one[key], 0);
-      return { files: total('files'), bytes: total('bytes'), durationMs: clock.monotonicMs() - startMs };
-    } catch (error) {
-      throw isSwarmError(error, Code.DEADLINE_EXCEEDED) ? tooSlow(limitMs) : error;
-    } finally {
-      for (const { copier } of watches)
-        void copier.call('guard', { ...guard, ids: [], freezers: [] }, signal).catch(() => undefined);
-    }
-  }
-
-  /** A pause ends the start period of a health check, so it could fail a container that is slow to start. */
-  async #writersOf(volume: string, signal: AbortSignal): Promise<readonly string[]> {
-    const running = (await this.files.containersWriting(volume, signal)).filter(({ State }) => State === 'running');
-    const starting = running.find(({ Status }) => Status.includes('health: starting'));
-    if (starting !== undefined) throw refusal(`container ${starting.Names[0]?.slice(1)} is still starting`);
-    return running.map(({ Id }) => Id);
+    const copiers = watches.map(({ copier }) => copier);
+    let durationMs = 0;
+    const request = {
+      volumes: watches.map(({ volume }) => volume),
+      copiers,
+      neededMs,
+      limitMs: Math.min(...watches.map((one) => one.limitMs)),
+      onResumed: (pausedMs: number) => void (durationMs = pausedMs),
+    };
+    const copied = await this.pauses.during(
+      request,
+      (pause, limited) => Promise.all(copiers.map((copier) => copier.call('update', pause, limited))),
+      signal,
+    );
+    const total = (key: 'files' | 'bytes'): number => copied.reduce((sum, one) => sum + one[key], 0);
+    return { files: total('files'), bytes: total('bytes'), durationMs };
   }
 
   async #sourceOf(name: string, signal: AbortSignal): Promise<string | undefined> {

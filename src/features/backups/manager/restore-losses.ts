@@ -22,8 +22,9 @@ import {
 } from '../../data/model/index.js';
 import { placeOf } from './restore-records.js';
 
-/** When the snapshot that the volume gets was taken. Undefined if it gets none. */
-export function backupMsOf({ snapshot }: RestoredVolume): number | undefined {
+/** The time of the snapshot or the standby copy that the volume gets. Undefined if it gets neither. */
+export function backupMsOf({ snapshot, standbyAt }: RestoredVolume): number | undefined {
+  if (standbyAt !== undefined) return msFromTimestamp(standbyAt);
   const ms = Date.parse(snapshot?.time ?? '');
   return Number.isNaN(ms) ? undefined : ms;
 }
@@ -109,7 +110,10 @@ function lossOfCurrent(
   const isUndo = mode === RestoreMode.UNDO;
   const why = withLastUse(tx, copy.volume, departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs));
   const standing = why.mayBeUnchanged ? CopyStanding.UNKNOWN : copy.standing;
-  const told = isUndo || backupMs !== undefined ? { ...copy, standing, content: contentOfCause(why) } : copy;
+  const told =
+    isUndo || backupMs !== undefined
+      ? { ...copy, standing, content: contentOfCause({ ...why, isFailover: restored.standbyAt !== undefined }) }
+      : copy;
   if (!isInPlace) return lossOf(told, DataLoss_Fate.LEFT_BEHIND, 'stays there unused', advice);
   const outcome = `will be set aside as ${aside}`;
   if (!isHomeRejoined) return lossOf(told, DataLoss_Fate.SET_ASIDE, outcome, advice);

@@ -39,7 +39,7 @@ export function passwordWarnings(
       snapshot?.kind === 'files' && (snapshot.fingerprint !== '' || restored.alternative !== undefined);
     return isDatabase ? [`${beginning} the backup: deploy it with those`] : [];
   }
-  if (!hasAccounts(server) || restored.lack !== '' || restored.loadedWith !== '') return [];
+  if (!hasAccounts(server) || restored.lack !== '' || restored.loadedWith !== '' || restored.standbyAt) return [];
   if (snapshot === undefined)
     return [`${beginning} its earlier files: if they have changed since, its clients are locked out`];
   const fingerprint = fingerprintOf(server, server.service.spec?.task, tx.get('node', nodeId));

@@ -46,6 +46,8 @@ export interface Planning {
   readonly obstaclesOn: Replacer['obstaclesOn'];
   /** The ids of the nodes that have turned out to lack the space for their snapshots. */
   readonly fullNodeIds: Set<string>;
+  /** By volume, the standby copies that are used in place of backups. */
+  readonly standbys: Map<string, { readonly nodeId: string; readonly atMs: number }>;
   /** Messages for the user. Each step of the planning appends its own. */
   readonly notices: Notice[];
 }
@@ -71,7 +73,10 @@ export function placeReplacements(tx: ReadTransaction, volumes: readonly string[
     const records = together.flatMap((volume) => dataRecord(tx, volume) ?? []);
     const nodeId = nodeFor(tx, together, placed, plan);
     const leaving = records.filter((record) => record.nodeId !== nodeId);
-    const left = leaving.filter((record) => !volumes.includes(record.volume) && !isNodeLost(tx, record.nodeId));
+    const left = leaving.filter(
+      (record) =>
+        !volumes.includes(record.volume) && !isNodeLost(tx, record.nodeId) && !plan.standbys.has(record.volume),
+    );
     if (left.length > 0) throw separationRefusal(tx, first, left, nodeId);
     const obstacles = leaving.length === 0 ? [] : plan.obstaclesOn(tx, nodeId, together);
     const arrival = `${first} goes to ${nodeName(tx, nodeId)}`;
@@ -172,13 +177,15 @@ function placedVolume(
 }
 
 /**
- * The node for the volumes: the one that the user has named, else their current node unless it is lost, else
+ * The node for the volumes: the one that the user has named, else that of their standby copy, else their current node
+ * unless it is lost, else
  * `bestNode`.
  */
 function nodeFor(tx: ReadTransaction, volumes: readonly string[], placed: readonly RestoredVolume[], plan: Planning) {
   const records = volumes.flatMap((volume) => dataRecord(tx, volume) ?? []);
   const home = records.find(({ nodeId }) => !isNodeLost(tx, nodeId))?.nodeId;
-  const nodeId = plan.request.nodeId || home || bestNode(tx, volumes, records, placed, plan);
+  const [standby] = volumes.flatMap((volume) => plan.standbys.get(volume) ?? []);
+  const nodeId = plan.request.nodeId || standby?.nodeId || home || bestNode(tx, volumes, records, placed, plan);
   const node = tx.get('node', nodeId);
   const trouble = nodeTrouble(node);
   if (trouble !== undefined) throw refusal(`node ${nodeName(tx, nodeId)} is ${trouble}: choose another with --to`);

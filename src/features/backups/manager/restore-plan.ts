@@ -57,6 +57,7 @@ import {
   restoreTargetOf,
   volumesLeftFor,
 } from './restore-sources.js';
+import { chooseStandbys, withStandby } from './restore-standbys.js';
 import { planStarts } from './restore-starts.js';
 import { ServiceSnapshots, type VolumeBackups } from './service-snapshots.js';
 
@@ -95,6 +96,7 @@ export class RestorePlanner {
       nowMs: deps.clock.nowMs(),
       obstaclesOn,
       fullNodeIds: new Set(),
+      standbys: new Map(),
       notices: [],
     };
   }
@@ -108,6 +110,7 @@ export class RestorePlanner {
     checkRequest(request);
     await this.#untilNodesAreKnown();
     const wanted = request.stack === '' ? [...new Set(request.volumes)] : await this.#wantedOfStack();
+    await chooseStandbys(wanted, this.#plan, deps, this.signal);
     const volumes: RestoredVolume[] = [];
     for (const restored of await this.#placedWithRoom(wanted)) volumes.push(await this.#checked(restored));
     const [first] = volumes;
@@ -202,13 +205,15 @@ export class RestorePlanner {
     });
   }
 
-  #withSources(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {
+  async #withSources(placed: readonly RestoredVolume[]): Promise<readonly RestoredVolume[]> {
     const isUndo = this.request.mode === RestoreMode.UNDO;
-    return new ServiceSnapshots(this.#plan, {
+    const fromStandbys = placed.flatMap((restored) => withStandby(restored, this.#plan) ?? []);
+    const others = await new ServiceSnapshots(this.#plan, {
       store: this.deps.store,
       choose: (restored, id) => (isUndo ? this.#withEarlierFiles(restored) : this.#withSnapshot(restored, id)),
       backupsOf: (volume, nodeId) => this.#backupsOf(volume, nodeId),
-    }).choose(placed);
+    }).choose(placed.filter((restored) => withStandby(restored, this.#plan) === undefined));
+    return [...fromStandbys, ...others];
   }
 
   async #backupsOf(volume: string, nodeId: string): Promise<VolumeBackups> {

@@ -28,7 +28,7 @@ import {
   type WriteTransaction,
 } from '../../../store/index.js';
 import { finalRefusal, isFinalRefusal, isNodeLost, type Arrival } from '../../data/manager/index.js';
-import { isScratchName, nodeTrouble } from '../../data/model/index.js';
+import { isScratchName, isStandbyName, nodeTrouble } from '../../data/model/index.js';
 import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
@@ -300,7 +300,9 @@ export class Restorer implements Component {
       const trouble = this.#troubleOf(gone);
       const text = `node ${gone.nodeName} is ${trouble}`;
       // A restore that swaps files within one node waits while that node is down, because only it can finish the swap.
-      const mustWait = trouble === 'down' && places.some(({ homeId, nodeId }) => homeId === nodeId);
+      // So does a failover, whose standby copy may be half swapped.
+      const isTied = places.some(({ homeId, nodeId, incoming }) => homeId === nodeId || isStandbyName(incoming));
+      const mustWait = trouble === 'down' && isTied;
       if (mustWait) throw refusal(text);
       return this.#fail(restore, text);
     }
@@ -413,7 +415,9 @@ function checkNodes(tx: ReadTransaction, { volumes }: Restore): void {
     if (trouble === 'down') throw refusal(`node ${restored.nodeName} is down`);
     if (trouble === 'removed') throw finalRefusal(`node ${restored.nodeName} is removed`);
     if (restored.isHomeLost && !isNodeLost(tx, homeId)) {
-      throw finalRefusal(`${restored.homeName} is back with volume ${volume}, which is newer than its backup`);
+      throw finalRefusal(
+        `${restored.homeName} is back with volume ${volume}, which is newer than its ${restored.standbyAt ? 'standby copy' : 'backup'}`,
+      );
     }
   }
 }

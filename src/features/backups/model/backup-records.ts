@@ -40,6 +40,7 @@ export function lastBackups(tx: ReadTransaction): LastBackupLookup {
         return {
           job: job.spec?.annotations?.name ?? '',
           succeededMs: succeeded?.endedMs,
+          startedMs: succeeded?.startedMs,
           hasFailed: failed !== undefined,
           test: testStatusOf(tx, job),
         };

@@ -13,6 +13,7 @@ import {
   pullFailure,
   type HandbackOrder,
   type StampOrder,
+  type StandbyOrder,
   type VolumeAccess,
   type VolumeReportSchema,
 } from '../../../api/index.js';
@@ -21,6 +22,7 @@ import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
 import { isVolumeName, stampedDeparture } from '../model/index.js';
 import { fingerprintAtRest, otherWritesTo } from './other-writes.js';
+import { serveStandbyOrder, turnsOfOrder } from './standby-orders.js';
 import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeInspector } from './volume-inspector.js';
 import { removeLabel } from './volume-labels.js';
@@ -84,19 +86,26 @@ export function volumeAccess(
     const send = async (part: SentPart): Promise<void> => {
       if (!(await output.put(part))) throw canceled('the tunnel');
     };
-    const working = Promise.resolve(turns.get(volume)).then(() =>
+    const names = turnsOf(start);
+    const working = Promise.all(names.flatMap((name) => turns.get(name) ?? [])).then(() =>
       serve(start, { volumes, images, inspector, fetching, sent, input, send, signal }),
     );
     const turn = Promise.allSettled([working]).then(() => output.close());
-    turns.set(volume, turn);
+    for (const name of names) turns.set(name, turn);
     try {
       yield* output;
       await working;
     } finally {
       await turn;
-      if (turns.get(volume) === turn) turns.delete(volume);
+      for (const name of names) if (turns.get(name) === turn) turns.delete(name);
     }
   };
+}
+
+/** The volumes on which no other request may work meanwhile. */
+function turnsOf({ volume, action }: VolumeAccess): readonly string[] {
+  if (action.case === 'standby') return turnsOfOrder(action.value);
+  return action.case === 'swap' ? [volume, action.value.incoming] : [volume];
 }
 
 async function serve({ volume, action, image }: VolumeAccess, context: RequestContext): Promise<void> {
@@ -150,6 +159,8 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
       return receiveImage(image, context);
     case 'pullImage':
       return report(context, await pullImage(image, action.value, context));
+    case 'standby':
+      return serveStandby(action.value, context);
     case 'measure':
     case 'classify':
     case 'list':
@@ -172,6 +183,17 @@ async function stamp(name: string, { movedTo, departure }: StampOrder, context: 
   const sight = await inspector.take(name, signal, movedTo, fingerprint, departure && stampedDeparture(departure));
   sent.delete(name);
   await report(context, { sight });
+}
+
+async function serveStandby(order: StandbyOrder, context: RequestContext): Promise<void> {
+  const { volumes, inspector, signal } = context;
+  if (volumes.standbys === undefined) throw refusal('it lacks the program swarmd-copy');
+  const streams = {
+    input: inputData(context.input),
+    send: (value: Uint8Array) => context.send({ case: 'data', value }),
+  };
+  const parts = { volumes, files: volumes.standbys, clock: inspector.clock, signal };
+  await report(context, { standby: await serveStandbyOrder(order, { ...parts, ...streams }) });
 }
 
 async function reportChanges(name: string, context: RequestContext): Promise<void> {

@@ -4,6 +4,7 @@ import { Code, invalid, refusal, SwarmError } from '../../../base/index.js';
 import {
   isAsideName,
   isScratchName,
+  isStandbyName,
   isVolumeName,
   judgeDeletion,
   oldCopyLabels,
@@ -25,7 +26,8 @@ export async function swapFiles(
   signal: AbortSignal,
 ): Promise<boolean> {
   const isOfRestore = (other: string): boolean => isVolumeName(other) && (isScratchName(other) || isAsideName(other));
-  if (!isOfRestore(incoming) || !isOfRestore(aside)) {
+  const isFailover = isVolumeName(incoming) && isStandbyName(incoming);
+  if (!(isOfRestore(incoming) || isFailover) || !isOfRestore(aside)) {
     throw invalid('swap: must name volumes of a restore');
   }
   const create = (volume: string, own: VolumeSwap['labels']) =>
@@ -34,13 +36,18 @@ export async function swapFiles(
     await create(aside, oldCopyLabels(RESTORE_ASIDE_CONTENT, labels[NAMESPACE_LABEL] ?? ''));
     if (!(await volumes.transfer(name, aside, signal))) await removeWithTasks(aside, volumes, signal);
   };
+  const arrive = async (): Promise<void> => {
+    // A standby that has lost some of its files must not count as an instant.
+    if (isFailover) await volumes.standbys?.note(incoming, undefined, signal);
+    await volumes.transfer(incoming, name, signal);
+  };
   const steps: readonly (readonly [stampId: string, work: () => Promise<unknown>])[] = [
     [`${id}.leaving`, putAside],
     [`${id}.left`, () => volumes.clear(name, signal)],
-    [`${id}.arriving`, () => volumes.transfer(incoming, name, signal)],
-    // Only an old copy, as in an undo, is removed here. The temporary volume of a restore is removed later, because the
+    [`${id}.arriving`, arrive],
+    // Only an old copy or a standby is removed here. The temporary volume of a restore is removed later, because the
     // container of the job that has filled it may still exist, and no task should wait for that.
-    [id, async () => isAsideName(incoming) && removeWithTasks(incoming, volumes, signal)],
+    [id, async () => !isScratchName(incoming) && removeWithTasks(incoming, volumes, signal)],
   ];
   const { stamp } = await volumes.stamps.read(name, signal);
   if (stamp?.id !== id) {
@@ -48,6 +55,7 @@ export async function swapFiles(
     if ((await volumes.inspect(incoming, signal)) === undefined) {
       throw new SwarmError(Code.NOT_FOUND, `volume ${incoming} was removed`);
     }
+    if (isFailover && stamp?.id !== `${id}.arriving`) await checkIsInstant(incoming, volumes, signal);
     await create(name, labels);
   }
   const reached = steps.findIndex(([stampId]) => stampId === stamp?.id);
@@ -59,6 +67,12 @@ export async function swapFiles(
     await work();
   }
   return (await volumes.inspect(aside, signal)) !== undefined;
+}
+
+async function checkIsInstant(standby: string, volumes: LocalVolumes, signal: AbortSignal): Promise<void> {
+  const held = await volumes.standbys?.look(standby, false, signal);
+  if (held === undefined || held.error !== undefined)
+    throw refusal(`volume ${standby} is incomplete: ${held?.error ?? 'it has no round'}`);
 }
 
 /** Removes the temporary volume that a restore has filled. It refuses to remove any other volume. */

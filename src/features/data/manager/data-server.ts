@@ -39,6 +39,7 @@ import type { ReportProgress } from './remote-volume.js';
 import { Replacer } from './replacer.js';
 import { recordAfterForgetting, planMove } from './rules.js';
 import { listStackVolumes, removeStackVolume } from './stack-volumes.js';
+import { StandbyKeeper } from './standbys/standby-keeper.js';
 import { Stamper } from './stamper.js';
 import { servicesRestartedWith } from './users.js';
 
@@ -58,6 +59,7 @@ export class DataServer implements Component {
   readonly #locks = new VolumeLocks();
   readonly #listing: DataListing;
   readonly #copies: CopyFinder;
+  readonly #standbys: StandbyKeeper;
   readonly #moves = new Set<LinkedController>();
 
   constructor(deps: DataDeps) {
@@ -66,7 +68,8 @@ export class DataServer implements Component {
     this.replacer = new Replacer(this.#deps, this.#locks, this.#copies);
     this.externalVolumes = new ExternalVolumes(this.#deps);
     this.existingVolumes = new ExistingVolumes(this.#deps, this.#copies, this.externalVolumes);
-    this.#listing = new DataListing(this.#deps);
+    this.#standbys = new StandbyKeeper(this.#deps, this.#locks, () => this.#moves.size > 0);
+    this.#listing = new DataListing(this.#deps, this.#standbys);
   }
 
   /** What the removal of a node would lose. No node is asked in a swarm without recorded volumes. */
@@ -86,6 +89,7 @@ export class DataServer implements Component {
         (inner) => this.externalVolumes.run(inner),
         (inner) => this.#listing.run(inner),
         (inner) => this.#copies.run(inner),
+        (inner) => this.#standbys.run(inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -97,6 +101,11 @@ export class DataServer implements Component {
   /** What the adoption feature needs to hand a stack's volumes back to Compose. */
   get shared(): { readonly deps: DataDeps; readonly locks: VolumeLocks; readonly copies: CopyFinder } {
     return { deps: this.#deps, locks: this.#locks, copies: this.#copies };
+  }
+
+  /** See `StandbyKeeper.ages`. Empty unless this manager leads. */
+  standbyAges(): ReadonlyMap<string, number> {
+    return this.#standbys.ages();
   }
 
   /** The VolumeChecks service, which agents call. */

@@ -46,6 +46,7 @@ import { plainServerFindings } from './plain-servers.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import { serverFindings } from './server-findings.js';
+import { standbyFindings } from './standbys/findings.js';
 import { strandedFindingId, troubleFinding } from './troubles.js';
 import { isDeclaredAs } from './users.js';
 
@@ -86,6 +87,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         unsettledFinding(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),
+    ...standbyFindings(tx, records),
     ...strandedFindings(tx, records, { users, backupOf }, nowMs),
   ];
 }

@@ -25,6 +25,7 @@ import type { DataDeps } from './deps.js';
 import { leftDatabase } from './left-databases.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
+import type { StandbyKeeper } from './standbys/standby-keeper.js';
 import { VolumeSurvey, type LastReport } from './survey.js';
 
 const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
@@ -38,7 +39,10 @@ const TROUBLES: Readonly<Record<VolumeTrouble, string | undefined>> = {
 export class DataListing {
   readonly #survey: VolumeSurvey;
 
-  constructor(private readonly deps: DataDeps) {
+  constructor(
+    private readonly deps: DataDeps,
+    private readonly standbys: Pick<StandbyKeeper, 'statusOf'>,
+  ) {
     this.#survey = new VolumeSurvey(deps);
   }
 
@@ -54,7 +58,10 @@ export class DataListing {
     return store.view((tx) => {
       const users = volumeUsers(tx);
       const backupOf = this.deps.lastBackups(tx);
-      return dataRecords(tx).map((record) => listed(tx, record, users, lastReportOf(record), backupOf(record.volume)));
+      return dataRecords(tx).map((record) => ({
+        ...listed(tx, record, users, lastReportOf(record), backupOf(record.volume)),
+        standby: this.standbys.statusOf(tx, record, users),
+      }));
     });
   }
 }

@@ -11,6 +11,7 @@ import {
   spreadNodesOf,
   type KnownCopy,
 } from '../model/index.js';
+import { standbyLosses } from './standbys/findings.js';
 
 /**
  * The copies that would leave the swarm with a node. The request must name them, except for caches, the copies of global
@@ -21,7 +22,7 @@ export function lossesWithNode(tx: ReadTransaction, nodeId: string, copies: read
   const movable = leaving.filter((copy) => copy.standing === CopyStanding.CURRENT && isRecorded(tx, copy));
   const current = new Set(movable.map(({ volume }) => volume));
   const command = commandLine(moveCommand(movable.map(({ name }) => name)));
-  return lossesOfCopies(leaving, (copy) => {
+  const losses = lossesOfCopies(leaving, (copy) => {
     const first = copy.isSeen ? 'first' : 'bring the node back, and';
     const advice = movable.includes(copy)
       ? { text: `to keep it, ${first} run`, command }
@@ -30,6 +31,7 @@ export function lossesWithNode(tx: ReadTransaction, nodeId: string, copies: read
     const fate = DataLoss_Fate.LEFT_BEHIND;
     return { fate, outcome: 'leaves the swarm with that node', ...(isGuarded && { advice, request: 'node rm' }) };
   });
+  return [...losses, ...standbyLosses(tx, nodeId)];
 }
 
 function isRecorded(tx: ReadTransaction, { volume }: DataCopy): boolean {

@@ -31,16 +31,20 @@ import type { LastBackupLookup } from '../model/last-backup.js';
 import type { MemberPlace } from '../model/member-nodes.js';
 import { departureRemedy, membersOn, replacementRemedy } from './member-remedy.js';
 import { withCompanions } from './rules.js';
+import { failoverRemedy, withStandbys } from './standbys/findings.js';
 
 /** How to continue without a node, or, if it is only drained, with it. It covers the node's members and its volumes. */
 export function remedyForNode(tx: ReadTransaction, nodeId: string, backupOf: LastBackupLookup): Remedy {
   const node = tx.get('node', nodeId);
   const members = membersOn(tx, nodeId);
   if (node !== undefined && !isDown(node)) return departureRemedy(tx, node, members);
+  const stacks = otherVolumes(tx, nodeId, members);
+  const withoutStandby = stacks.filter((volumes) => withStandbys(tx, volumes).length === 0);
   return remedy(
+    ...stacks.map((volumes) => failoverRemedy(tx, volumes, backupOf)),
     node && removalRemedy(tx, node),
     members.length > 0 && replacementRemedy(tx, members, backupOf),
-    ...otherVolumes(tx, nodeId, members).map((volumes) => volumesRemedy(tx, volumes, node === undefined, backupOf)),
+    ...withoutStandby.map((volumes) => volumesRemedy(tx, volumes, node === undefined, backupOf)),
   );
 }
 

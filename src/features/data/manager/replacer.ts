@@ -28,6 +28,8 @@ import {
   homeCopy,
   isMoving,
   isNodeLost,
+  isStandbyName,
+  leadsToHome,
   lastServer,
   putDataRecord,
   replacementRefusal,
@@ -45,6 +47,7 @@ import {
   withOutdatedOn,
   withoutVolume,
   withSetAside,
+  withStandbyCurrent,
   withUses,
   type KnownCopy,
 } from '../model/index.js';
@@ -57,6 +60,7 @@ import type { DataDeps } from './deps.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { beingChangedError, checkNoStrayTask, checkServicesCanRun, obstaclesOn } from './rules.js';
+import { RemoteStandby } from './standbys/remote-standby.js';
 import { evict, liveTasksOf } from './users.js';
 
 /** The errors which mean that a node has not answered, and how long `isLost` asks it again. */
@@ -125,6 +129,23 @@ export class Replacer {
       await sleep(clock, NO_ANSWER.pollMs, signal);
     }
     return true;
+  }
+
+  /** By volume, the time of the standby copy on the node, if that is an unchanged instant of the current files. */
+  async standbyTimes(
+    nodeId: string,
+    volumes: readonly string[],
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, number>> {
+    const { held } = await new RemoteStandby(nodeId, this.deps, signal).look(volumes, true);
+    const times = new Map<string, number>();
+    for (const { volume, round, error } of held) {
+      if (error !== '') throw refusal(`the standby copy of ${volume} cannot be completed: ${error}`);
+      const record = this.deps.store.view((tx) => dataRecord(tx, volume));
+      if (record !== undefined && round !== undefined && leadsToHome(record, round.copyId))
+        times.set(volume, round.atMs);
+    }
+    return times;
   }
 
   /** Why the services that would move with the volumes could not run on the node. */
@@ -295,11 +316,10 @@ function replaced(
 ): DataRecord {
   const { volume, nodeId, origin, backupMs } = arrival;
   const record = dataRecord(tx, volume) ?? withHomeCopy({ ...firstRecord(tx, volume), nodeId });
-  const why = withLastUse(
-    tx,
-    volume,
-    departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs),
-  );
+  const why = withLastUse(tx, volume, {
+    ...departure(origin === 'undo' ? CopyCause.UNDO : CopyCause.RESTORE, nowMs, backupMs),
+    isFailover: isStandbyName(arrival.incoming),
+  });
   const before = withHomeAsFound(record, arrival);
   // If tasks have used other copies in spite of a record, those may be the newest, and are not marked.
   const used = arrival.homeId === '' ? byLastUse(tasksOfVolume(tx, volume)).map((task) => task.nodeId) : [];
@@ -351,7 +371,9 @@ function withArrival(
   const left = withLeftOn(record, record.nodeId, why);
   const isFree = incoming === '' ? sight?.exists === false : !hasAside;
   const rest = isFree ? withoutVolume(left, copyAt(left, { nodeId, name: volume })) : left;
-  return withCurrentAt(hasAside ? withSetAside(rest, nodeId, aside) : rest, { nodeId, name: incoming || volume });
+  const cleared = hasAside ? withSetAside(rest, nodeId, aside) : rest;
+  if (isStandbyName(incoming)) return withStandbyCurrent(cleared, nodeId);
+  return withCurrentAt(cleared, { nodeId, name: incoming || volume });
 }
 
 /** The labels that the engine would give the volume if a task created it. */

@@ -12,6 +12,8 @@ import {
   RESTORE_ASIDE_CONTENT,
   undoCopy,
   wasRemoved,
+  isStandbyName,
+  STANDBY_OF_LABEL,
   type DeletionFacts,
   type VolumeInstance,
 } from '../model/index.js';
@@ -73,10 +75,11 @@ function isReplaced({ nodeId, stampId }: VolumeInstance, record: DataRecord): bo
 }
 
 /**
- * Whether a restore for this stack has set the volume aside. Other old copies do not count as the stack's, because they
+ * Whether a restore for this stack has set the volume aside, or it is the stack's standby copy. Other old copies do not count as the stack's, because they
  * were kept precisely since something else had written to them.
  */
 function isOwnLeftover({ name, nodeId, labels }: VolumeInstance, { stack, record }: VolumeRecords): boolean {
+  if (isStandbyName(name)) return labels[STANDBY_OF_LABEL] === stack;
   const replaced = undoCopy(record);
   if (replaced !== undefined && isAt(replaced, { name, nodeId })) return true;
   return labels[OLD_COPY_LABEL] === RESTORE_ASIDE_CONTENT && labels[OLD_COPY_STACK_LABEL] === stack;

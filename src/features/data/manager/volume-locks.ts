@@ -8,8 +8,8 @@ export class VolumeLocks {
   /** Notified when a lock ends. */
   readonly released = new WakeUp();
   readonly #locked = new Set<string>();
-  /** The background work that is in progress: the controller that aborts it, and its volume. */
-  readonly #working = new Map<LinkedController, string>();
+  /** The background work that is in progress: the controller that aborts it, and its volumes. */
+  readonly #working = new Map<LinkedController, readonly string[]>();
 
   has(volume: string): boolean {
     return this.#locked.has(volume);
@@ -20,7 +20,7 @@ export class VolumeLocks {
     const taken = volumes.find((volume) => this.has(volume));
     if (taken !== undefined) throw beingLocked(taken);
     for (const volume of volumes) this.#locked.add(volume);
-    for (const [work, volume] of this.#working) if (this.has(volume)) work.abort(beingLocked(volume));
+    for (const [work, own] of this.#working) this.#abortIfLocked(work, own);
     return {
       [Symbol.dispose]: () => {
         for (const volume of volumes) this.#locked.delete(volume);
@@ -36,12 +36,20 @@ export class VolumeLocks {
   async whileFree(volume: string, signal: AbortSignal, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     if (this.has(volume)) throw beingLocked(volume);
     using lifetime = new LinkedController(signal);
-    this.#working.set(lifetime, volume);
-    try {
-      await work(lifetime.signal);
-    } finally {
-      this.#working.delete(lifetime);
-    }
+    using _ = this.yieldTo([volume], lifetime);
+    await work(lifetime.signal);
+  }
+
+  /** Until the result is disposed, aborts `work` if one of the volumes is locked. */
+  yieldTo(volumes: readonly string[], work: LinkedController): Disposable {
+    this.#working.set(work, volumes);
+    this.#abortIfLocked(work, volumes);
+    return { [Symbol.dispose]: () => void this.#working.delete(work) };
+  }
+
+  #abortIfLocked(work: LinkedController, volumes: readonly string[]): void {
+    const locked = volumes.find((volume) => this.has(volume));
+    if (locked !== undefined) work.abort(beingLocked(locked));
   }
 }
 

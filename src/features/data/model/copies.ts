@@ -56,7 +56,7 @@ interface Family {
 
 /**
  * Says what each copy of a volume holds. The current copies come first. All commands that place, list, restore or delete
- * data read this.
+ * data read this. A standby copy is left out: `judgeStandby` decides about that.
  * @param sights what the nodes have said. Without them, only the stored list tells.
  */
 export function copiesOf(tx: ReadTransaction, volume: string, sights = NO_SIGHTS): readonly KnownCopy[] {
@@ -70,7 +70,7 @@ export function copiesOf(tx: ReadTransaction, volume: string, sights = NO_SIGHTS
   const list = withReports(tx, inUse, sights);
   const listed = listedCopies(list, sights.instances);
   const all = list.copies
-    .filter(({ role }) => role !== CopyRole.GONE)
+    .filter(({ role }) => role === CopyRole.CURRENT || role === CopyRole.LEFT)
     .flatMap((entry) => {
       const instance = listed.find((one) => isAt(one, entry));
       const exists = instance !== undefined || mayExist(tx, entry, sights);

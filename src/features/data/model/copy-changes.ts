@@ -99,7 +99,8 @@ export function withLeftOn(record: DataRecord, nodeId: string, why?: Departure):
 
 /** Gives up the copies that tasks have used on these nodes, unless the list tells already what has become of them. */
 export function withOutdatedOn(record: DataRecord, nodeIds: readonly string[]): DataRecord {
-  const isKnown = (id: string): boolean => record.copies.some(({ nodeId, isFound }) => nodeId === id && !isFound);
+  const isKnown = (id: string): boolean =>
+    record.copies.some(({ nodeId, isFound, role }) => nodeId === id && !isFound && role >= CopyRole.CURRENT);
   return [...new Set(nodeIds)]
     .filter((id) => !isKnown(id))
     .reduce((next, id) => withLeftOn(next, id, departure(CopyCause.UNKNOWN, undefined)), record);

@@ -37,10 +37,10 @@ export interface LossAdvice {
 }
 
 /** What a copy holds that has departed for this reason. */
-export function contentOfCause({ cause, backupAt, mayBeUnchanged }: Departure): string {
+export function contentOfCause({ cause, backupAt, mayBeUnchanged, isFailover }: Departure): string {
   const doubt = mayBeUnchanged ? ', if anything' : '';
   if (cause === CopyCause.RESTORE && backupAt !== undefined)
-    return `what was written after the backup of ${minuteText(msFromTimestamp(backupAt))}${doubt}`;
+    return `what was written after the ${isFailover ? 'standby copy' : 'backup'} of ${minuteText(msFromTimestamp(backupAt))}${doubt}`;
   if (cause === CopyCause.UNDO) return CONTENTS[cause] + doubt;
   // A newer leader may have stored a cause that this release does not know.
   return cause in CONTENTS ? CONTENTS[cause] : CONTENTS[CopyCause.UNKNOWN];

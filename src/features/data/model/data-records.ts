@@ -120,7 +120,14 @@ export function recordVolume(tx: WriteTransaction, random: Random, volume: strin
   if (nodeId === undefined) return;
   // Only our own nodes report that the volume exists before a task writes to it.
   const isTentative = isUnlabelled && lastNodeId === undefined && runsSwarmd(tx.get('node', nodeId) ?? {});
-  putDataRecord(tx, random, { ...firstRecord(tx, volume), nodeId, isNew: true, isUnlabelled, isTentative });
+  putDataRecord(tx, random, {
+    ...firstRecord(tx, volume),
+    nodeId,
+    isNew: true,
+    isUnlabelled,
+    isTentative,
+    keepsStandby: lastNodeId === undefined,
+  });
 }
 
 /**

@@ -24,3 +24,9 @@ export const COPY_LABEL = 'com.swarmkit.data.copy';
  * directory then take precedence over those that the first deployment sends.
  */
 export const ADOPTED_DIRECTORY = 'adopted';
+/** On a volume: `off`, `on`, or the interval of the rounds of its standby copy. On a node: `off` keeps those away. */
+export const STANDBY_LABEL = 'com.swarmkit.standby';
+/** Marks the volume of a standby copy. Its value is the stack. */
+export const STANDBY_OF_LABEL = 'com.swarmkit.standby.of';
+/** On the cluster: what each node may send for standby copies in a day, such as `10G`. */
+export const STANDBY_TRAFFIC_LABEL = 'com.swarmkit.standby.traffic';

@@ -6,6 +6,8 @@ export interface LastBackup {
   readonly job: string;
   /** When the last backup that succeeded has ended; undefined if none has. */
   readonly succeededMs: number | undefined;
+  /** When that one has begun. It has all writes before this time. */
+  readonly startedMs?: number | undefined;
   /** Whether the last run that has ended has failed, or was stopped. */
   readonly hasFailed: boolean;
   /** The result of the backup's restore test, if there was one. */

@@ -11,6 +11,15 @@ export function isScratchName(name: string): boolean {
   return /\.swarmkit-restore-\w+$/.test(name);
 }
 
+/** The name of the volume's standby copy on another node. */
+export function standbyName(volume: string): string {
+  return `${volume}.swarmkit-standby`;
+}
+
+export function isStandbyName(name: string): boolean {
+  return name.endsWith(standbyName(''));
+}
+
 /** The name of the temporary volume that holds the files of `volume` while `volume` is recreated with other labels. */
 export function relabelingName(volume: string): string {
   return scratchName(volume, 'labels');

@@ -3,8 +3,8 @@ import type { DeletionFacts } from './deletion.js';
 import { OLD_COPY_LABEL } from './labels.js';
 import { isAsideName } from './restore-volumes.js';
 
-/** The suffixes in the names of leftovers, which are the volumes that restores and moves create beside a volume. */
-const LEFTOVER = /\.swarmkit-(old-[\d-]+|restore-\w+|incomplete|replaced)$/;
+/** The suffixes in the names of leftovers, which are the volumes that restores, moves and rounds create beside a volume. */
+const LEFTOVER = /\.swarmkit-(old-[\d-]+|restore-\w+|incomplete|replaced|standby)$/;
 
 /** What a node has found when it looked at the files of a copy. */
 export interface CopyDetails {

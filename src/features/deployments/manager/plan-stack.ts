@@ -23,7 +23,7 @@ import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js
 import { outageWarnings } from '../../proxy/model/site-states.js';
 import { changeFrom, forecastsOf } from './checks/change.js';
 import { checkChange, verdictOf, type CheckResult } from './checks/checks.js';
-import { replicaNotices } from './data-notices.js';
+import { withDataNotices } from './data-notices.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
 import { itemName, itemsToWrite, successorsIn, undeclared } from './items.js';
@@ -78,23 +78,16 @@ export async function planStack(
       forecasts: forecastsOf(new Map(planned), placedLate),
     });
     const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
-    const judged = steps.map((step) =>
-      withResults(withFinalGroup(tx, withDataNotices(tx, swarm, step)), byStep.get(step) ?? []),
-    );
+    const judged = steps.map((step) => withResults(withFinalGroup(tx, step), byStep.get(step) ?? []));
     return create(StackPlanSchema, {
-      steps: [...withGroupMoves(judged, rehearsal, tx), ...kept].map(withDetail),
+      steps: [...withGroupMoves(withDataNotices(tx, stack, swarm.services, judged), rehearsal, tx), ...kept].map(
+        withDetail,
+      ),
       // Stranded tasks are left out here. Their number is in each step's `stranded`, from which clients build the
       // message.
       obstacles: verdictOf(results.filter(({ stranded }) => stranded === undefined)).obstacles,
     });
   });
-}
-
-function withDataNotices(tx: ReadTransaction, swarm: StoreSnapshot, step: PlannedStep): PlannedStep {
-  const [next] = step.plan === undefined ? [] : tx.find('service', by.name(step.name));
-  if (next === undefined) return step;
-  const old = swarm.services.find(({ id }) => id === next.id);
-  return { ...step, dataNotices: [...replicaNotices(tx, old, next)] };
 }
 
 /** Services are planned one after the other, so the first member that gets a new group's label seems to be alone. */

@@ -1,6 +1,7 @@
 import { labelError, type ServiceSpec } from '../../../api/index.js';
 import { LABEL_RULES, usesLabel } from '../model/label-rules.js';
 import { checkVolumeLabels } from '../../backups/manager/volume-labels.js';
+import { checkStandbyLabels } from '../../data/model/index.js';
 import { cronSettings } from '../../jobs/manager/cron-settings.js';
 import { versionsKept, type PayloadSpec } from '../../secret-versions/manager/payload-versions.js';
 import { requestedStackSettings } from '../../stacks/model/stack-settings.js';
@@ -19,7 +20,7 @@ export function checkService(spec: ServiceSpec, stored: ServiceSpec | undefined)
 
 /** The same for the labels that have a rule. Some are on its container or volumes, so every service is checked. */
 export function checkLabelRules(spec: ServiceSpec, stored: ServiceSpec | undefined): void {
-  for (const parse of [...RULE_PARSERS, checkVolumeLabels]) checkNew(parse, spec, stored);
+  for (const parse of [...RULE_PARSERS, checkVolumeLabels, checkStandbyLabels]) checkNew(parse, spec, stored);
 }
 
 /** The same for a secret or config. */

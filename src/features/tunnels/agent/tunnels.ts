@@ -88,7 +88,9 @@ export class AgentTunnels implements RequestTaker {
       void output.put({ case: 'join', value: tunnelId });
       for await (const { part } of createClient(Tunnels, this.#own ?? channel).join(output, { signal: life.signal })) {
         if (part.case === 'start') {
-          if (part.value.kind.case === 'volume') this.#toVolumes.add(tunnelId);
+          const { kind } = part.value;
+          // The round of a standby copy stops no task.
+          if (kind.case === 'volume' && kind.value.action.case !== 'standby') this.#toVolumes.add(tunnelId);
           serving ??= this.#serve(part.value, input, output, life.signal);
         } else await orAborted(input.put(part), life.signal);
       }

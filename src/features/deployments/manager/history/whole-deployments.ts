@@ -35,7 +35,8 @@ export function startWriting(
   const { stack } = begun;
   recordCurrentRevision(tx, stack, { random, nowMs });
   const next = nextDeployment(latestOf(tx, stack), begun.origin, nowMs);
-  const deployment = { ...next, ...begun, state: Deployment_State.WRITING, stackStatus: undefined };
+  const keepsStandbys = begun.origin === Deployment_Origin.DEPLOY;
+  const deployment = { ...next, ...begun, keepsStandbys, state: Deployment_State.WRITING, stackStatus: undefined };
   const what = begun.origin === Deployment_Origin.ROLLBACK ? 'a rollback' : 'another deployment';
   const reason = `${what} by ${deployedBy(deployment) || 'somebody'} has taken over`;
   for (const other of deploymentsOf(tx, stack).filter((one) => !isFinished(one))) {

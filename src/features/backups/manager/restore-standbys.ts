@@ -1,0 +1,92 @@
+// A failover: a restore that gives lost volumes their standby copies instead of snapshots.
+import {
+  minuteText,
+  noteNotice,
+  RestoreMethod,
+  RestoreMode,
+  timestampFromMs,
+  warningNotice,
+  type RestoredVolume,
+  type RestoreRequest,
+} from '../../../api/index.js';
+import { argv, commandLine, listOf, MINUTE_MS, refusal } from '../../../base/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
+import { isNodeLost, nodeName, whatMovesWith } from '../../data/manager/index.js';
+import { dataRecord, nodeTrouble, standbyName, usableStandby, wasRemoved } from '../../data/model/index.js';
+import { lastBackups } from '../model/index.js';
+import type { RestoreDeps } from './restore-jobs.js';
+import type { Planning } from './restore-places.js';
+import { placeOf } from './restore-records.js';
+
+/** A backup that only some volumes have must be this much newer than their standby, because it splits their instant. */
+const NEWER_MS_MIN = 15 * MINUTE_MS;
+
+/** Finds the standby copies that the restore takes, and notes them in the plan. */
+export async function chooseStandbys(
+  wanted: readonly string[],
+  plan: Planning,
+  { store, replacer }: RestoreDeps,
+  signal: AbortSignal,
+): Promise<void> {
+  const { request, notices, standbys } = plan;
+  if (!mayFailOver(request)) return;
+  const lost = store.view((tx) => lostWithStandbys(tx, wanted));
+  for (const [nodeId, own] of Map.groupBy(lost, (one) => one.nodeId)) {
+    const volumes = own.map(({ volume }) => volume);
+    const [name, trouble] = store.view((tx) => [nodeName(tx, nodeId), nodeTrouble(tx.get('node', nodeId))] as const);
+    const fact = `has a standby copy of ${listOf(volumes, Infinity)}`;
+    if (trouble === 'removed') continue;
+    if (request.nodeId !== '' && request.nodeId !== nodeId) {
+      notices.push(warningNotice(`${name} ${fact}, which is not used: for that, leave out --to`));
+    } else if (trouble === 'drained' || trouble === 'paused') {
+      throw refusal(
+        `${name} ${fact}, and is ${trouble}: first run ${commandLine(argv`swarmctl node activate ${name}`)}`,
+      );
+    } else if (trouble !== undefined) {
+      notices.push(warningNotice(`${name} ${fact}, but is ${trouble}: to use that, bring it back first`));
+    } else {
+      const times = await replacer.standbyTimes(nodeId, volumes, signal);
+      const older = store.view((tx) => olderThanBackups(tx, times));
+      for (const [volume, atMs] of times) {
+        if (!older.includes(volume)) standbys.set(volume, { nodeId, atMs });
+        else notices.push(noteNotice(`the backup of ${volume} is newer than its standby copy of ${minuteText(atMs)}`));
+      }
+    }
+  }
+}
+
+/** The repository is not asked, because a failover must work without it. */
+function olderThanBackups(tx: ReadTransaction, times: ReadonlyMap<string, number>): readonly string[] {
+  const backupOf = lastBackups(tx);
+  const leads = [...times].map(([volume, atMs]) => ({ volume, leadMs: (backupOf(volume)?.startedMs ?? 0) - atMs }));
+  const leadMsMin = leads.every(({ leadMs }) => leadMs > 0) ? 0 : NEWER_MS_MIN;
+  return leads.flatMap(({ volume, leadMs }) => (leadMs > leadMsMin ? volume : []));
+}
+
+/** The volume with its standby copy as the source. Undefined if it gets none. */
+export function withStandby(restored: RestoredVolume, { standbys }: Planning): RestoredVolume | undefined {
+  const place = placeOf(restored);
+  const standby = standbys.get(place.volume);
+  if (standby?.nodeId !== place.nodeId) return undefined;
+  const incoming = standbyName(place.volume);
+  return { ...restored, place: { ...place, incoming }, hasScratch: false, standbyAt: timestampFromMs(standby.atMs) };
+}
+
+/** Whoever names a snapshot, a repository or a method wants a backup. */
+function mayFailOver({ mode, snapshot, from, repository, method }: RestoreRequest): boolean {
+  const namesBackup = (snapshot ?? from ?? repository) !== undefined || method !== RestoreMethod.UNSPECIFIED;
+  return mode === RestoreMode.REPLACE && !namesBackup;
+}
+
+/** Volumes that are mounted together go to the standby's node only if none of them would leave current files behind. */
+function lostWithStandbys(tx: ReadTransaction, wanted: readonly string[]) {
+  const records = wanted.flatMap((first) => {
+    const together = whatMovesWith(tx, [first]).flatMap((volume) => dataRecord(tx, volume) ?? []);
+    const isLost = together.every((record) => isNodeLost(tx, record.nodeId) || wasRemoved(record));
+    return isLost ? together : [];
+  });
+  const byVolume = new Map(records.map((record) => [record.volume, usableStandby(record)]));
+  return [...byVolume].flatMap(([volume, standby]) =>
+    standby === undefined ? [] : { volume, nodeId: standby.nodeId },
+  );
+}

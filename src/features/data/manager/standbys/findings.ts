@@ -1,0 +1,91 @@
+// What users are told about standby copies.
+import {
+  create,
+  DataLoss_Fate,
+  DataLossSchema,
+  minuteText,
+  msFromTimestamp,
+  type DataLoss,
+  type DataRecord,
+  type Finding,
+} from '../../../../api/index.js';
+import { argv, commandLine, listOf, remedy, type Remedy } from '../../../../base/index.js';
+import { withLossId } from '../../../../specs/losses.js';
+import type { ReadTransaction } from '../../../../store/index.js';
+import {
+  dataRecord,
+  dataRecords,
+  isNodeLost,
+  nodeTrouble,
+  STANDBY_LABEL,
+  standbyOf,
+  usableStandby,
+} from '../../model/index.js';
+import type { LastBackupLookup } from '../../model/last-backup.js';
+import { nodeName } from '../rules.js';
+
+/** One finding for each stack with a standby copy that is missing or old. A lost node has a finding of its own. */
+export function standbyFindings(tx: ReadTransaction, records: readonly DataRecord[]): readonly Finding[] {
+  const troubled = records.filter(
+    ({ standbyProblem, nodeId }) => standbyProblem !== undefined && !isNodeLost(tx, nodeId),
+  );
+  return [...Map.groupBy(troubled, ({ stack }) => stack)].map(([stack, own]) => ({
+    id: `data-standby:${stack}`,
+    severity: 'warning',
+    code: 'data-standby',
+    subject: stack,
+    what: `no second node is ready to take over ${listOf(own.map(({ volume }) => volume))} with recent files`,
+    why: [...new Set(own.map(({ standbyProblem }) => standbyProblem?.text))].join('; '),
+    ...remedy(
+      'see the standby copies:',
+      argv`swarmctl data ls`,
+      `if a volume needs none, give it the label ${STANDBY_LABEL}: "off"`,
+    ),
+    sinceMs: Math.min(...own.map(({ standbyProblem }) => msFromTimestamp(standbyProblem?.since))),
+  }));
+}
+
+/** The volumes on whose standby copies tasks could continue. */
+export function withStandbys(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+  return volumes.filter((volume) => tx.get('node', usableStandby(dataRecord(tx, volume))?.nodeId ?? '') !== undefined);
+}
+
+/** The failover for the lost volumes of one stack. Undefined if none has a standby copy. */
+export function failoverRemedy(
+  tx: ReadTransaction,
+  volumes: readonly string[],
+  backupOf: LastBackupLookup,
+): Remedy | undefined {
+  const records = withStandbys(tx, volumes).flatMap((volume) => dataRecord(tx, volume) ?? []);
+  const [first] = records;
+  const standby = standbyOf(first);
+  if (first === undefined || standby === undefined) return undefined;
+  const backupsMs = volumes.flatMap((volume) => backupOf(volume)?.succeededMs ?? []);
+  const trouble = nodeTrouble(tx.get('node', standby.nodeId));
+  const node = nodeName(tx, standby.nodeId) + (trouble === undefined ? '' : `, which is ${trouble},`);
+  const data =
+    records.length === volumes.length ? `the data of ${first.stack}` : listOf(records.map(({ volume }) => volume));
+  const time = standby.at === undefined ? '' : ` as of ${minuteText(msFromTimestamp(standby.at))}`;
+  const backup = backupsMs.length === 0 ? '' : ` (the last backup is of ${minuteText(Math.min(...backupsMs))})`;
+  return remedy(
+    `${node} has ${data}${time}${backup}; to continue there, without later writes:`,
+    argv`swarmctl data restore --stack ${first.stack}`,
+  );
+}
+
+/** The standby copies that would leave the swarm with a node. The request must name those whose source is lost. */
+export function standbyLosses(tx: ReadTransaction, nodeId: string): DataLoss[] {
+  return dataRecords(tx).flatMap((record) => {
+    const standby = standbyOf(record);
+    if (standby?.nodeId !== nodeId) return [];
+    const hostname = nodeName(tx, nodeId);
+    const text = `${hostname} has a standby copy of ${record.volume}, which is not encrypted, and stays on its disk`;
+    const loss = create(DataLossSchema, { fate: DataLoss_Fate.LEFT_BEHIND, name: standby.name, hostname, text });
+    if (usableStandby(record) === undefined || !isNodeLost(tx, record.nodeId)) return loss;
+    const remedyCommand = commandLine(argv`swarmctl data restore --stack ${record.stack}`);
+    return withLossId(
+      { ...loss, remedy: 'it may be the last copy; to use it, first run', remedyCommand },
+      `${standby.id} node rm`,
+    );
+  });
+}
