@@ -252,6 +252,7 @@ function isStarting(replica: Replica | undefined, nowMs: number): boolean {
 
 function failing(facts: ServiceFacts): Problem | undefined {
   const { service, replicas, nowMs } = facts;
+  if (!facts.tasks.some(hasFailed)) return undefined;
   const open = [...replicas.values()].filter(({ tasks }) =>
     tasks.some((task) => isRunnable(task) && !isComplete(task)),
   );

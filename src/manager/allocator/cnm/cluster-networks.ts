@@ -155,11 +155,12 @@ export class ClusterNetworks {
         wanted.value.has(networkId) &&
         [undefined, withoutPrefixLength(addr)].includes(this.#fixedIn(networkId, service)),
     );
-    for (const vip of held) if (!kept.includes(vip)) this.#release(vip.networkId, vip.addr);
+    const [keptVips, keptIds] = [new Set(kept), new Set(kept.map(({ networkId }) => networkId))];
+    for (const vip of held) if (!keptVips.has(vip)) this.#release(vip.networkId, vip.addr);
     this.#keep(this.#services, service.id, kept);
     const taken: Endpoint_VirtualIP[] = [];
     for (const networkId of wanted.value) {
-      if (kept.some((vip) => vip.networkId === networkId)) continue;
+      if (keptIds.has(networkId)) continue;
       const addr = this.#table.givesAddresses(networkId) ? this.#takeFor(service, networkId, tasksOf) : allocated('');
       if (addr.kind === 'waiting') {
         for (const vip of taken) this.#table.releaseAddress(vip.networkId, vip.addr);

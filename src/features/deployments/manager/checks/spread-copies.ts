@@ -58,13 +58,15 @@ function withoutReplicas(service: Service): Service {
 }
 
 function volumesWithCopies({ tx }: Change, old: Service, next: Service): readonly string[] {
-  const kept = volumePatterns(next).filter((volume) => volumePatterns(old).includes(volume));
+  const earlier = new Set(volumePatterns(old));
+  const kept = volumePatterns(next).filter((volume) => earlier.has(volume));
+  const spread = new Set([...spreadVolumes(old), ...spreadVolumes(next)]);
   return kept.filter((volume) => {
     const record = dataRecord(tx, volume);
     // A record that a user has made keeps all replicas on its node.
     if (record !== undefined && !record.isUnlabelled) return false;
     const isResumed = replicasOf(old) === 0 && record !== undefined && nodesLeftByScaling(record).length > 0;
-    return isResumed || spreadVolumes(old).includes(volume) || spreadVolumes(next).includes(volume);
+    return isResumed || spread.has(volume);
   });
 }
 
