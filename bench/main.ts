@@ -44,6 +44,7 @@ import * as ssh from './compose/ssh.bench.js';
 import * as start from './managers/start.bench.js';
 import { IS_ROOT, STOCK_NEEDS, stockVersion } from './harness/stock.js';
 import * as store from './components/store.bench.js';
+import * as sweep from './sweep/sweep.bench.js';
 import { PROTOCOL } from './managers/surroundings.js';
 import { renderTable } from './harness/table.js';
 import * as storedLogs from './stored-logs/stored-logs.bench.js';
@@ -59,6 +60,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   ssh,
   projects,
   growth,
+  sweep,
   converge,
   update,
   reads,

@@ -3,6 +3,7 @@ import { create } from '@bufbuild/protobuf';
 import {
   AssignmentChange_AssignmentAction as Action,
   Dispatcher as DispatcherService,
+  imageOfSpec,
   NodeDescriptionSchema,
   TaskState,
   TaskStatusSchema,
@@ -15,7 +16,7 @@ import { createClient, LocalChannel, type BoundService, type RpcClient } from '.
 
 const CONTAINER_ID_LENGTH = 64;
 
-/** An agent that stores no tasks. It immediately reports each task as running or stopped. */
+/** An agent that stores no tasks. It immediately reports each task as running or stopped, or as failed if its image is `crash`. */
 export class LightAgent {
   readonly #client: RpcClient<typeof DispatcherService>;
   readonly #clock: Clock;
@@ -29,11 +30,13 @@ export class LightAgent {
     this.#client = createClient(DispatcherService, new LocalChannel([deps.service], () => self));
   }
 
-  /** Registers, then processes assignments until the manager ends. */
-  async run(onReady: () => void): Promise<void> {
-    // Each agent needs its own signal: adding or removing a listener searches through all others.
-    const { signal } = new AbortController();
-    const description = create(NodeDescriptionSchema, { hostname: this.nodeId });
+  /**
+   * Registers, then processes assignments until the manager ends.
+   * @param signal each agent needs its own: adding or removing a listener searches through all others.
+   */
+  async run(onReady: () => void, signal = new AbortController().signal): Promise<void> {
+    const engine = { plugins: [{ type: 'Network', name: 'overlay' }] };
+    const description = create(NodeDescriptionSchema, { hostname: this.nodeId, engine, platform: { os: 'linux' } });
     let beating: Promise<void> | undefined;
     for await (const { sessionId } of this.#client.session({ description }, { signal })) {
       if (beating !== undefined) continue;
@@ -62,7 +65,7 @@ export class LightAgent {
     for (const { assignment, action } of changes) {
       if (assignment?.item.case !== 'task' || action !== Action.UPDATE) continue;
       const task = assignment.item.value;
-      const state = task.desiredState > TaskState.COMPLETE ? TaskState.SHUTDOWN : TaskState.RUNNING;
+      const state = stateOf(task);
       if ((task.status?.state ?? TaskState.NEW) < state)
         updates.push({ taskId: task.id, status: this.#status(task, state) });
     }
@@ -81,4 +84,11 @@ export class LightAgent {
       },
     });
   }
+}
+
+function stateOf({ desiredState, spec }: Task): TaskState {
+  if (desiredState > TaskState.COMPLETE) return TaskState.SHUTDOWN;
+  if (desiredState === TaskState.READY) return TaskState.READY;
+  if (imageOfSpec(spec).startsWith('crash')) return TaskState.FAILED;
+  return desiredState === TaskState.COMPLETE ? TaskState.COMPLETE : TaskState.RUNNING;
 }

@@ -8,17 +8,25 @@ const LENGTH_MIN = 20;
 
 type Method = (this: readonly unknown[], ...args: unknown[]) => unknown;
 
-/** How many elements the methods of arrays visit during the work, by the place in `src` that calls them. */
-export async function arraySteps(work: () => Promise<unknown>): Promise<ReadonlyMap<string, number>> {
+/**
+ * How many elements the methods of arrays visit during the work, by the place in `src` that calls them.
+ * @param sampled the place of only each such number of steps is looked up, and gets them all. That is faster.
+ */
+export async function arraySteps(work: () => Promise<unknown>, sampled = 1): Promise<ReadonlyMap<string, number>> {
   const steps = new Map<string, number>();
   const methods = Array.prototype as unknown as Record<string, Method>;
   const originals = [...WITH_CALLBACK, ...WITH_VALUE].map((name) => [name, methods[name] as Method] as const);
   let isCounting = false;
+  let unattributed = 0;
   const count = (visited: number, caller: Method): void => {
     if (visited < LENGTH_MIN || isCounting) return;
+    unattributed += visited;
+    if (unattributed < sampled) return;
+    const share = unattributed - (unattributed % sampled);
+    unattributed -= share;
     isCounting = true;
     const place = placeOfCall(caller);
-    if (place !== undefined) steps.set(place, (steps.get(place) ?? 0) + visited);
+    if (place !== undefined) steps.set(place, (steps.get(place) ?? 0) + share);
     isCounting = false;
   };
   for (const [name, original] of originals) {

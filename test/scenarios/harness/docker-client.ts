@@ -18,7 +18,7 @@ import { createClient } from '../../../src/rpc/index.js';
 import type { Life, SimMachine } from '../../../src/sim/machine.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 
-const API = { apiVersion: '1.55', minApiVersion: '1.24', productVersion: 'sim' };
+export const API = { apiVersion: '1.55', minApiVersion: '1.24', productVersion: 'sim' };
 
 /** Error codes of the Engine API's statuses that random calls may cause. */
 const CODES: Readonly<Record<number, Code>> = { 404: Code.NOT_FOUND, 500: Code.UNKNOWN, 503: Code.UNAVAILABLE };
@@ -103,7 +103,7 @@ export class DockerClient {
   }
 }
 
-function contextOf({ node, clock }: Life): RouteContext {
+export function contextOf({ node, clock }: Life): RouteContext {
   const isNotSimulated = (): Promise<never> => Promise.reject(new Error('is not simulated'));
   return {
     node: {
