@@ -65,7 +65,7 @@ export function databaseIn(service: Pick<Service, 'id' | 'spec'>, volume: string
  * The data directory that a variable or a flag gives a database. A variable counts for any program, and a flag only if
  * the program is that database's server.
  */
-function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
+export function chosenDirectory({ env }: ContainerSpec, { commandLine, serves }: Program) {
   const words = serves === undefined ? [] : commandLine.split(/[\s'"=]+/);
   for (const database of DATABASES) {
     const values = database.directorySettings.toReversed().map((setting) => {

@@ -66,6 +66,18 @@ describe('a deployment must name', () => {
     expect(lost([before], [after])).toEqual([name]);
   });
 
+  it.each([
+    [['--dir', '/tmp'], ['shop_kv']],
+    [['--appendonly', 'yes'], ['shop_kv']],
+    [['--dir', '/data'], []],
+    [['--appendonly', 'no'], []],
+  ])('the files of a Redis that would not read them with %j', (flags, names) => {
+    const volume = 'shop_kv:/data';
+    const next = { ...redis(...flags), volume };
+    expect(lost([{ ...redis(), volume }], [next])).toEqual(names);
+    expect(lost([next], [{ ...next, image: 'redis:8' }])).toEqual([]);
+  });
+
   it('the backup schedule of a volume, unless no service uses that any more', () => {
     const [db, job] = [{ volume: 'shop_pg' }, { name: 'job', labels: BACKUP }];
     expect(lost([db, job], [db])).toEqual(['shop_pg.backups']);

@@ -7,6 +7,7 @@ import { leftVolumes, rollbackAdvice, unusedKeptVolumes } from './left-volumes.j
 import { movedMounts } from './moved-mounts.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
+import { unreadFiles } from './unread-files.js';
 
 /** Finds each copy of a volume, each database and each directory that a change leaves behind. */
 export function changedVolumes(change: Change): readonly Problem[] {
@@ -19,7 +20,9 @@ export function changedVolumes(change: Change): readonly Problem[] {
   return [
     ...switches,
     ...named,
-    ...movedMounts(change).filter((moved) => !named.some(({ loss }) => loss?.name === moved.loss?.name)),
+    ...[...movedMounts(change), ...unreadFiles(change)].filter(
+      (one) => !named.some(({ loss }) => loss?.name === one.loss?.name),
+    ),
     ...unusedKeptVolumes(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
