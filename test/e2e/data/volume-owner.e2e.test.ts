@@ -150,6 +150,23 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     expect(await specs()).toBe(before);
   });
 
+  it("keeps a stack file's rows although it is mounted above the volume of the image", async () => {
+    const file = `${directory}/high.yaml`;
+    const image = `${IMAGE}.1`;
+    await docker.ok(['commit', '--change', `VOLUME ${USUAL}`, await docker.ok(['create', IMAGE]), image]);
+    const deployIn = async (TZ: string) => {
+      const db = { image, environment: { POSTGRES_PASSWORD: 'p', TZ }, volumes: ['pg:/var/lib/postgresql'] };
+      await writeFile(file, JSON.stringify({ services: { db }, volumes: { pg: {} } }));
+      await docker.ok(words(`stack deploy --detach=false --resolve-image never -c ${file} high`), HEAVY);
+    };
+    await deployIn('UTC');
+    await query('high_db', 'CREATE TABLE t AS SELECT 7');
+    await deployIn('CET');
+    expect(await docker.ok(words('service ps --quiet high_db'))).toContain('\n');
+    expect(await query('high_db', 'TABLE t')).toBe('7');
+    await docker.ok(words('stack rm high'));
+  });
+
   it('takes no other password after its stack was removed', async () => {
     await docker.ok(words('stack rm notes'));
     await writeProject({ name: 'notes_pg2' });

@@ -24,10 +24,10 @@ import { noteFiles } from './image-volumes.js';
 const { FAILED, PENDING, RUNNING, SHUTDOWN, STARTING } = TaskState;
 const COMPOSE = { [DEFAULTS_LABEL]: 'true' };
 
-function specOf(labels: object = COMPOSE, replicas = 1n, mounts: object[] = []): ServiceSpec {
+function specOf(labels: object = COMPOSE, replicas = 1n, mounts: object[] = [], image = ''): ServiceSpec {
   return create(ServiceSpecSchema, {
     annotations: { name: 'shop_db', labels: { [NAMESPACE_LABEL]: 'shop', ...labels } },
-    task: { runtime: { case: 'container', value: { mounts } } },
+    task: { runtime: { case: 'container', value: { mounts, image } } },
     mode: { case: 'replicated', value: { replicas } },
   });
 }
@@ -69,6 +69,19 @@ it('mounts the volume in both specs, in its task and in a task without a node', 
   await report('a');
   const ofTasks = ['a', 'b'].map((id) => store.view((tx) => tx.get('task', id))?.spec);
   expect([service().spec?.task, service().previousSpec?.task, ...ofTasks].map(keptIn)).toEqual(['a', 'a', 'a', 'a']);
+});
+
+it.each([
+  ['postgres:15', '/var/lib/postgresql', 'a'],
+  ['mariadb:11', '/var/lib/mysq', 'a'],
+  ['postgres:15', '/var/lib/postgresql/data', ''],
+  ['postgres:15', '', ''],
+  ['redis:8', '/logs', ''],
+])("keeps for a stack file's %s with a volume at %j: %j", async (image, target, expected) => {
+  const mounts = target === '' ? [] : [{ type: Mount_Type.VOLUME, source: 'db', target }];
+  const { report, kept } = await begin({ a: RUNNING }, specOf({}, 1n, mounts, image));
+  await report('a');
+  expect(kept()).toBe(expected);
 });
 
 it.each(['abc', 'cba', 'bac'])(

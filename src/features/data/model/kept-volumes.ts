@@ -19,6 +19,11 @@ import { CRON_LABEL, DATA_KEEP_LABEL, DEFAULTS_LABEL } from '../../../specs/labe
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn } from './data-record.js';
 import { staysWithData } from './local-volumes.js';
+import { programOf } from './programs.js';
+import { servedFiles } from './servers.js';
+
+/** Up to version 17, the image of PostgreSQL declares a `VOLUME` below this path, which hides a volume that is mounted here. */
+const ABOVE_POSTGRES_DATA = '/var/lib/postgresql';
 
 /**
  * Whether a service of a stack wants the anonymous volumes of its image's `VOLUME` to outlast a task. The label
@@ -46,8 +51,23 @@ export function keepsImageVolumes(spec: ServiceSpec | undefined): boolean {
   if (spec?.mode.case !== 'replicated' || spec.mode.value.replicas > 1n) return false;
   // A spec that already mounts kept volumes keeps them, unless a label says otherwise. A rollback may restore a spec
   // from a time when the service did not yet ask to keep its files.
-  const keepsAlready = spec.annotations?.labels[DATA_KEEP_LABEL] === undefined && keptMountsOf(spec.task).length > 0;
-  return keepsAlready || asksToKeepFiles(spec.annotations);
+  const isUnlabelled = spec.annotations?.labels[DATA_KEEP_LABEL] === undefined;
+  return (
+    asksToKeepFiles(spec.annotations) || (isUnlabelled && (keptMountsOf(spec.task).length > 0 || missesItsVolume(spec)))
+  );
+}
+
+/**
+ * Whether a stack's database has a volume, but at a path where its files may not be. Its user wants to keep them, and
+ * they are in the volume of the image. Redis and etcd do not count, because their images are often used without files.
+ */
+function missesItsVolume(spec: ServiceSpec): boolean {
+  const container = containerOfSpec(spec.task);
+  if (container === undefined || stackOf(spec) === undefined || spec.annotations?.labels[CRON_LABEL] !== undefined)
+    return false;
+  if (programOf(container).serves?.firstStartVariables === undefined) return false;
+  const hasVolume = container.mounts.some(({ source, readonly }) => source !== '' && !readonly);
+  return hasVolume && (servedFiles(spec)?.target ?? ABOVE_POSTGRES_DATA) === ABOVE_POSTGRES_DATA;
 }
 
 /** The records of the anonymous volumes that the service keeps, sorted by volume. */
