@@ -180,6 +180,8 @@ describe('a new password of a database', () => {
     const store = (command: string, input: string) => swarm.begin(`secret ${command} --file -`, { input }).end();
     await store('create pw --label com.swarmkit.versions=3', 'first\n');
     await swarm.succeed('service update shop_db --secret-add pw --env POSTGRES_PASSWORD_FILE=/run/secrets/pw');
+    const typo = await swarm.run('service update shop_web --env DATABASE_URL=postgres://shop:typo@db/shop');
+    expect([typo.code, typo.err]).toEqual([1, expect.stringContaining('another password in DATABASE_URL')]);
     const { code, err } = await store('update pw', 'other');
     expect([code, err]).toEqual([1, expect.stringContaining('shop_db reads POSTGRES_PASSWORD_FILE only at its first')]);
     expect((await store(`update pw --label-add com.swarmkit.lose=${printedIds(err)}`, 'other')).code).toBe(0);

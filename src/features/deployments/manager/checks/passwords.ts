@@ -36,7 +36,10 @@ export function lockouts(change: Change): readonly Problem[] {
     return counts ? { name, old: change.before.find(({ id }) => id === next.id), next } : [];
   });
   const servers = services.filter(({ next }) => isSeenWithClients(change, next, isNamed(next)));
-  return [...ofServers, ...servers.flatMap((server) => services.flatMap((client) => splitPasswords(server, client)))];
+  return [
+    ...ofServers,
+    ...servers.flatMap((server) => services.flatMap((client) => splitPasswords(change.tx, server, client))),
+  ];
 }
 
 /** What the servers that read this secret at their first start lose if it gets other data. The swarm passes those on. */
@@ -144,11 +147,11 @@ function isSeenWithClients({ kind }: Change, { spec }: Service, getsNewAccount: 
 }
 
 /** The passwords that a client has shared with a server, and shares no longer, although it logs in as before. */
-function splitPasswords(server: WrittenService, client: WrittenService): readonly Problem[] {
+function splitPasswords(tx: ReadTransaction, server: WrittenService, client: WrittenService): readonly Problem[] {
   if (client === server || loginOf(client.old) !== loginOf(client.next)) return [];
-  const [served, used] = [passwordsOf(server.next.spec), passwordsOf(client.next.spec)];
+  const [served, used] = [servedPasswords(tx, server.next), passwordsOf(client.next.spec)];
   return [...passwordsOf(client.old?.spec)].flatMap(([variable, password]) => {
-    const successors = [...passwordsOf(server.old?.spec)].flatMap(([name, earlier]) =>
+    const successors = [...servedPasswords(tx, server.old)].flatMap(([name, earlier]) =>
       earlier === password ? (served.get(name) ?? []) : [],
     );
     const now = used.get(variable);
@@ -157,6 +160,12 @@ function splitPasswords(server: WrittenService, client: WrittenService): readonl
     const loss = lossOfKind(DataLoss_Kind.SETTING, `${client.name}.${variable}`, text, 'change both together');
     return problemWith(client.name, loss);
   });
+}
+
+/** A server's passwords. One in a secret is listed with its content too, because a client may have that in a variable. */
+function servedPasswords(tx: ReadTransaction, server: Service | undefined): ReadonlyMap<string, string> {
+  const ofAccount = [...accountOf(tx, server?.spec)].filter(([key]) => key.endsWith('PASSWORD'));
+  return new Map([...ofAccount.map(([key, { value }]) => [key, value] as const), ...passwordsOf(server?.spec)]);
 }
 
 /** A client's variables for its databases, without the passwords. They change with the server or the user. */
