@@ -199,6 +199,23 @@ it.each(['service scale', 'stack deploy'])("refuses %s to drop an image's volume
   expect([code, text]).toEqual([1, expect.stringMatching(/stay with one replica[^]*--lose/)]);
 });
 
+it('refuses another volume for a service whose stack was removed, but only once', async () => {
+  const { swarm, deploy, run } = await start();
+  const renamed = kvFile({}, { name: 'shop_other' });
+  const remove = async (): Promise<void> => {
+    await swarm.cluster.step(30_000);
+    await run('stack rm shop');
+  };
+  await deploy(kvFile());
+  await remove();
+  await expect(deploy(renamed)).rejects.toThrow(/starts with shop_other instead[^]*--lose shop_kv@/);
+  await deploy(kvFile());
+  await remove();
+  await deploy(renamed, 'shop', ACCEPTING);
+  await remove();
+  await deploy(renamed);
+});
+
 describe('a spread service with one name for its volumes', () => {
   it('gets a second copy without a name only for a cache', async () => {
     const { deploy, run } = await start();

@@ -15,6 +15,12 @@ const KEPT_FOR: Index<Resource> = {
   same: (a, b) => a.payload === b.payload,
 };
 
+const USED_BY: Index<Resource> = {
+  keys: (resource) =>
+    resource.kind === DATA_KIND ? [...new Set(dataRecordIn(resource).uses.map(({ service }) => service))] : undefined,
+  same: (a, b) => a.payload === b.payload,
+};
+
 /** The keys under which an index lists an object that has to do with this name. */
 export function keysOfVolume(name: string): readonly string[] {
   return [`is ${ownKey(name)}`, ...widerKeys(name).map((key) => `in ${key}`)];
@@ -40,6 +46,12 @@ export function dataResourcesOf(tx: ReadTransaction, names: readonly string[]): 
 /** The records of the image's volumes that are kept for the service of this name, sorted by volume. */
 export function recordsKeptFor(tx: ReadTransaction, service: string): readonly DataRecord[] {
   const records = tx.find('resource', by.key(KEPT_FOR, service)).map(dataRecordIn);
+  return records.sort((a, b) => compareTexts(a.volume, b.volume));
+}
+
+/** The records that list the service of this name among their uses, sorted by volume. It may have been removed. */
+export function recordsUsedBy(tx: ReadTransaction, service: string): readonly DataRecord[] {
+  const records = tx.find('resource', by.key(USED_BY, service)).map(dataRecordIn);
   return records.sort((a, b) => compareTexts(a.volume, b.volume));
 }
 

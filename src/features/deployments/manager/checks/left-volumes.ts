@@ -1,11 +1,13 @@
 import { containerOfSpec, isJob, Mount_Type, nameOf, stackOf, type Service } from '../../../../api/index.js';
 import { isDeclared } from '../../../../specs/job-kinds.js';
+import { isAnonymousName } from '../../../../specs/kept-mounts.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
 import {
   byLastUse,
   cleanPath,
   dataRecord,
   recordsKeptFor,
+  recordsUsedBy,
   declaresMountAt,
   keepsImageVolumes,
   localVolumesOf,
@@ -15,6 +17,7 @@ import {
   volumesOfPattern,
   volumeSwitches,
   VolumeUsers,
+  wasRemoved,
   writtenDirectories,
   type LossAdvice,
 } from '../../../data/model/index.js';
@@ -76,6 +79,30 @@ export function unusedKeptVolumes(change: Change): readonly Problem[] {
       const loss = leftCopy(change, record, `${service} starts without it`, advice);
       return loss === undefined ? [] : { service, text: loss.text, loss };
     });
+}
+
+/** Finds the volumes of a removed service, if that service is created again with another volume at the same path. */
+export function volumesOfRemovedService(change: Change): readonly Problem[] {
+  const created = writtenServices(change).filter(({ old, next }) => old === undefined && keepsRunning(next));
+  return created.flatMap(({ name, next }) =>
+    plainMounts(next).flatMap(({ volume: pattern, target, isReadOnly }) => {
+      const earlier = recordsUsedBy(change.tx, name).filter(({ uses }) =>
+        uses.some((use) => use.service === name && use.target === cleanPath(target)),
+      );
+      // A takeover mounts Compose's anonymous volumes, and names what it leaves for them with a better remedy.
+      if (isReadOnly || isAnonymousName(pattern)) return [];
+      if (earlier.some(({ volume }) => slotOfVolume(pattern, volume) !== undefined)) return [];
+      const isUsed = (volume: string): boolean =>
+        new VolumeUsers(change.after.filter(keepsRunning)).of(volume).length > 0;
+      return earlier
+        .filter((record) => !record.isNew && !wasRemoved(record) && !isUsed(record.volume))
+        .flatMap(
+          (record) =>
+            leftCopy(change, record, `${name} starts with ${pattern} instead`, adviceFor(change, record.volume)) ?? [],
+        )
+        .map((loss) => ({ service: name, text: loss.text, loss }));
+    }),
+  );
 }
 
 /** A new service counts as the successor of a removed one if it mounts a volume at the same path, or runs its image. */

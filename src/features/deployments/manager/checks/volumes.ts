@@ -3,7 +3,7 @@ import { lastServer, mountsLocalVolumes, volumeSwitches, VolumeUsers, withUses }
 import { problemWith, touchedRecords, writtenServices, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 import { leftDirectories } from './left-directories.js';
-import { leftVolumes, rollbackAdvice, unusedKeptVolumes } from './left-volumes.js';
+import { leftVolumes, rollbackAdvice, unusedKeptVolumes, volumesOfRemovedService } from './left-volumes.js';
 import { movedMounts } from './moved-mounts.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
@@ -24,6 +24,7 @@ export function changedVolumes(change: Change): readonly Problem[] {
       (one) => !named.some(({ loss }) => loss?.name === one.loss?.name),
     ),
     ...unusedKeptVolumes(change),
+    ...volumesOfRemovedService(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
   ];
