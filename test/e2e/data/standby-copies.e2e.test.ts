@@ -10,7 +10,7 @@ import { useLab } from '../../support/lab/lab.js';
 import { startReceiver } from '../../support/monitoring/receiver.js';
 import { requires } from '../../support/runner/requirements.js';
 
-/** How often the server with the data loses its power. Each time takes about two minutes. */
+/** How often the server with the data loses its power. Each time takes about four minutes. */
 const FAILOVERS = Number(process.env['FAILOVERS'] ?? 1);
 
 const LONG = { timeout: 480_000 };
@@ -101,12 +101,14 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
         await writeFile(`${site.directory}/hook`, `http://${host}/hook`);
         await succeed(words(`alert add ops --url-file ${site.directory}/hook`));
         const times = new Set<string>();
-        await site.until('a first copy, and a round after it', async () => {
+        const hasRounds = async (count: number): Promise<boolean> => {
           await site.pass(3_000);
           const [first, second] = await volumes();
           if (first?.standby.at !== undefined && first.standby.at === second?.standby.at) times.add(first.standby.at);
-          return times.size > 1;
-        });
+          return times.size >= count;
+        };
+        await site.until('the first copy', () => hasRounds(1));
+        await site.until('a round after it', () => hasRounds(2));
         const { hostname: home, standby } = (await volumes())[0] as Listed;
         const storedMs = (await sql('select extract(epoch from at) * 1000 from uploads order by n'))
           .split('\n')

@@ -103,6 +103,22 @@ describe('after the loss of a node', () => {
     expect(await swarm.said('data restore --stack shop')).toContain(`gets ${source}`);
   });
 
+  it('the node that returns gets the next standby, beside the files that it has kept', async () => {
+    const swarm = await copied();
+    const other = swarm.cluster.workers.find((one) => one !== swarm.home && one !== swarm.standbyMachine());
+    await swarm.succeed(`node drain ${other?.name}`);
+    swarm.write();
+    await swarm.lose(swarm.home);
+    await swarm.succeed(FAILOVER);
+    await swarm.pass(1.5);
+    swarm.cluster.start(swarm.home);
+    await swarm.pass(1.5);
+    await swarm.lose(swarm.machineOf('shop_pg'));
+    await swarm.succeed(FAILOVER);
+    expect([swarm.machineOf('shop_pg'), swarm.rows('shop_pg')]).toEqual([swarm.home, ['row-0']]);
+    expect(asides(swarm)).toEqual([expect.arrayContaining(['row-1'])]);
+  });
+
   it('the standby outlasts the removal of the node, and of the stack', async () => {
     const swarm = await copied();
     await swarm.lose(swarm.home);
