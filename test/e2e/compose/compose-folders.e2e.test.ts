@@ -161,8 +161,7 @@ requires({ ...NEEDED, earlierRelease: true })('the folders of a Compose project'
       );
     await deploy('true', 0);
     const [before] = await tasksOf('back_app');
-    await deploy('false', 1);
-    expect(await run(home, 'swarmctl stack rollback back --to 1 --yes')).toContain('~ ./code/migrate');
+    expect(await deploy('false', 1)).toContain('back is back on revision 1');
     await waitFor('the earlier file', async () => (await inTask('back_app', 'cat /code/migrate')) === 'true');
     expect(await tasksOf('back_app')).toMatchObject([{ ID: before?.ID }]);
   });

@@ -254,7 +254,7 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     const counts = await countRequests(async () => {
       const printed = await deployAs('ci', 1, WITH_REGISTRY);
       expect(printed).toMatch(/last lines of migrate:[^]*relation "odrers" does not exist/);
-      expect(printed).toContain('web keeps its old version');
+      expect(printed).toContain('shop is back on revision');
       expect(printed).toMatch(/swarmctl: migrate: .*exit \(3\)/);
     });
     expect(Object.keys(counts)).toEqual([`shop 1\n${ROWS}`]);

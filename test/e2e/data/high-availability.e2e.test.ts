@@ -246,7 +246,8 @@ requires({
       await whileOrdering('crash of a standby during a bad update', async (customer) => {
         // The image lacks this library, so PostgreSQL cannot start.
         await shop.run(`sed -i.old 's/parameters: {/& shared_preload_libraries: pgaudit,/' patroni/patroni.yml
-        swarmctl stack deploy --yes --detach shop
+        echo 'services: { db1: { deploy: { update_config: { failure_action: pause } } } }' >pause.yaml
+        swarmctl stack deploy --yes --detach shop --file compose.yaml --file pause.yaml
         mv patroni/patroni.yml.old patroni/patroni.yml`);
         await shop.offered(ROLLBACK);
         const bad = await shop.configuredWith('pgaudit');

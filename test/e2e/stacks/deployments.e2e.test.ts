@@ -128,11 +128,12 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })('deployment
     },
   );
 
-  it('says that the site is down, and its command goes back', LONG, async () => {
+  it('shows why a version has crashed, and goes back by itself', LONG, async () => {
     const web = { healthcheck: undefined, command: ['sh', '-c', 'echo no such table; exit 1'] };
     const printed = await deploy(await checkout('2', { web })).ends(1);
-    expect(printed).toMatch(/last lines of web:\n {2}no such table\ndb runs unchanged\nweb is DOWN/);
-    await start(/to go back:\n {2}swarmctl (.*)/.exec(printed)?.[1] ?? '').ends(0);
+    expect(printed).toMatch(
+      /last lines of web:\n {2}no such table\nshop is back on revision \d+\. The migration stays\./,
+    );
     expect(await runningVersion()).toBe('1');
   });
 

@@ -97,15 +97,17 @@ requires({ root: true, dockerd: true, cli: true })('services that are restarted 
   });
 
   it('fails a job that ends with 0 because its engine stops, and completes one that outlasts swarmd', async () => {
-    const job = words('--mode replicated-job --restart-condition none');
-    await create('migration', 'trap "exit 0" TERM; sleep 9999 & wait', ...job);
-    await converged(docker, 'migration', 1);
+    const flags = `--mode replicated-job --restart-condition none --mount type=bind,source=${directory},target=/d`;
+    const createJob = async (name: string, script: string): Promise<void> => {
+      await docker.ok([...words(`service create --detach --name ${name} ${flags} busybox sh -c`), script]);
+      await waitFor(`${name} to run`, async () => (await states(name)).includes('Complete Running'));
+    };
+    await createJob('migration', 'trap "exit 0" TERM; sleep 9999 & wait');
     await dockerd.stop();
     await dockerd.start();
     await waitFor('the job to fail', async () => (await states('migration')).includes('Shutdown Failed'));
 
-    await create('report', 'trap : USR1; until [ -e /d/done ]; do sleep 0.1; done', ...job);
-    await converged(docker, 'report', 1);
+    await createJob('report', 'trap : USR1; until [ -e /d/done ]; do sleep 0.1; done');
     const [container = ''] = (await containersOf(engine, 'report')).map(({ ID }) => ID);
     await ours.kill();
     await forgetEvents();
