@@ -328,6 +328,17 @@ describe('a spread service with one name for its volumes', () => {
   });
 });
 
+it('goes back to Compose on the node of the first replica, and asks only about the copies of the others', async () => {
+  const { swarm, deploy, places } = await start();
+  await deploy(spread(1));
+  await deploy(spread(2), 'shop', ACCEPTING);
+  const [first, second] = places();
+  const said = await swarm.succeed(`stack rm shop --to-compose ${ACCEPTING}`);
+  expect(said).toContain(`shop_kv on ${second} has the current files`);
+  expect(said).not.toContain(`shop_kv on ${first} has`);
+  expect(said).toContain(`and run on ${first}`);
+});
+
 describe('a takeover', () => {
   const ADOPT = '--yes --adopt=shop@w2';
   const underCompose = async (file: ComposeFile) => {

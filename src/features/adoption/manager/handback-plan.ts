@@ -21,6 +21,8 @@ import {
   dataRecord,
   dataRecords,
   earlierNodesOf,
+  replicaNodesOf,
+  spreadRecord,
   isMoving,
   localVolumesOf,
   mountsVolume,
@@ -60,7 +62,9 @@ type PlanDeps = Pick<DataDeps, 'obstacleOn' | 'lastBackups'>;
  */
 export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAnswers, deps: PlanDeps): HandbackPlan {
   const data = stackData(tx, stack, answers, deps);
-  const location = locateProject(data);
+  const found = locateProject(data);
+  const isOpen = found.nodeId === '' && data.volumes.length === 0;
+  const location = isOpen ? { ...found, nodeId: firstReplicaNodeId(tx, stack) } : found;
   const hostname = nodeName(tx, location.nodeId);
   // A volume counts as existing if its node has it, or has not answered and so may have it.
   const existing = data.volumes.filter(
@@ -229,6 +233,16 @@ function movesOf(
     }
   }
   return moves;
+}
+
+/**
+ * The node with the oldest copy of a spread service's volume; empty if there is none. Compose can have only one of the
+ * copies, so the plan chooses, and only the others are losses.
+ */
+function firstReplicaNodeId(tx: ReadTransaction, stack: string): string {
+  const uses = unrecordedUses(tx, stack);
+  const records = uses.flatMap(({ volume }) => spreadRecord(tx, volume) ?? []);
+  return records.flatMap(replicaNodesOf).find((nodeId) => tx.get('node', nodeId) !== undefined) ?? '';
 }
 
 /** The volumes without a data record that the stack's tasks have used, each with the node of such a task. */
