@@ -19,7 +19,8 @@ const SQLITE_BUSY = 5;
 export function lockDirectory(path: string): DiskLock {
   const database = new DatabaseSync(`${path}/${LOCK_FILE}`);
   try {
-    database.exec('PRAGMA busy_timeout = 0; BEGIN EXCLUSIVE');
+    // A journal on the disk would need free space, which a manager makes only once it has the lock.
+    database.exec('PRAGMA busy_timeout = 0; PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE');
   } catch (error) {
     database.close();
     if ((error as { errcode?: number }).errcode !== SQLITE_BUSY) throw error;
