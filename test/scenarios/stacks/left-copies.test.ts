@@ -15,6 +15,7 @@ import { deploymentsOf } from '../../../src/features/stacks/model/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
+import { runDocker } from '../data/docker.js';
 import { printed, type ComposeFile } from '../takeovers/project.js';
 import { ComposeSwarm, NODES } from '../takeovers/swarm.js';
 
@@ -214,6 +215,20 @@ it('refuses another volume for a service whose stack was removed, but only once'
   await deploy(renamed, 'shop', ACCEPTING);
   await remove();
   await deploy(renamed);
+});
+
+it('refuses the docker command to rename a service and its volume together', async () => {
+  const { swarm } = await start();
+  const deploy = async (name: string) => {
+    const service = { image: 'kv:1', volumes: [{ type: 'volume', source: name, target: '/kv' }] };
+    const file = JSON.stringify({ services: { [name]: service }, volumes: { [name]: { name: `shop_${name}` } } });
+    const result = await swarm.cluster.wait(runDocker(swarm.shell.api, ['stack', 'deploy', '--prune', 'shop'], file));
+    await swarm.cluster.step(30_000);
+    return result;
+  };
+  await deploy('kv');
+  expect(await deploy('cache')).toMatchObject({ code: 1, err: expect.stringContaining('shop_kv@') });
+  expect(await deploy('kv')).toMatchObject({ code: 0 });
 });
 
 describe('a spread service with one name for its volumes', () => {

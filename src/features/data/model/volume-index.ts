@@ -17,7 +17,9 @@ const KEPT_FOR: Index<Resource> = {
 
 const USED_BY: Index<Resource> = {
   keys: (resource) =>
-    resource.kind === DATA_KIND ? [...new Set(dataRecordIn(resource).uses.map(({ service }) => service))] : undefined,
+    resource.kind === DATA_KIND
+      ? [...new Set(dataRecordIn(resource).uses.flatMap(({ service, image }) => [service, `image ${image}`]))]
+      : undefined,
   same: (a, b) => a.payload === b.payload,
 };
 
@@ -49,9 +51,10 @@ export function recordsKeptFor(tx: ReadTransaction, service: string): readonly D
   return records.sort((a, b) => compareTexts(a.volume, b.volume));
 }
 
-/** The records that list the service of this name among their uses, sorted by volume. It may have been removed. */
-export function recordsUsedBy(tx: ReadTransaction, service: string): readonly DataRecord[] {
-  const records = tx.find('resource', by.key(USED_BY, service)).map(dataRecordIn);
+/** The records whose uses list the service of this name, or one with this image. It may have been removed. */
+export function recordsUsedBy(tx: ReadTransaction, service: string, image?: string): readonly DataRecord[] {
+  const keys = image === undefined ? [service] : [service, `image ${image}`];
+  const records = tx.find('resource', { kind: 'or', any: keys.map((key) => by.key(USED_BY, key)) }).map(dataRecordIn);
   return records.sort((a, b) => compareTexts(a.volume, b.volume));
 }
 

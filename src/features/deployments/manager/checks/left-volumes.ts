@@ -1,7 +1,17 @@
-import { containerOfSpec, isJob, Mount_Type, nameOf, stackOf, type Service } from '../../../../api/index.js';
+import {
+  containerOfSpec,
+  imageOfSpec,
+  isJob,
+  Mount_Type,
+  nameOf,
+  stackOf,
+  type Service,
+  type VolumeUse,
+} from '../../../../api/index.js';
 import { isDeclared } from '../../../../specs/job-kinds.js';
 import { isAnonymousName } from '../../../../specs/kept-mounts.js';
 import { CRON_LABEL } from '../../../../specs/labels.js';
+import { memberOf } from '../../../../specs/members.js';
 import {
   byLastUse,
   cleanPath,
@@ -18,6 +28,7 @@ import {
   volumeSwitches,
   VolumeUsers,
   wasRemoved,
+  withoutTag,
   writtenDirectories,
   type LossAdvice,
 } from '../../../data/model/index.js';
@@ -86,8 +97,13 @@ export function volumesOfRemovedService(change: Change): readonly Problem[] {
   const created = writtenServices(change).filter(({ old, next }) => old === undefined && keepsRunning(next));
   return created.flatMap(({ name, next }) =>
     plainMounts(next).flatMap(({ volume: pattern, target, isReadOnly }) => {
-      const earlier = recordsUsedBy(change.tx, name).filter(({ uses }) =>
-        uses.some((use) => use.service === name && use.target === cleanPath(target)),
+      // `docker stack deploy --prune` removes a renamed service before it creates the new one. New members start empty.
+      const mayBeRenamed = change.kind === 'update' && change.stack !== undefined && memberOf(next) === undefined;
+      const image = mayBeRenamed ? withoutTag(imageOfSpec(next.spec?.task)) : undefined;
+      const isPredecessor = (use: VolumeUse): boolean =>
+        use.service === name || (use.stack === change.stack && use.image === image);
+      const earlier = recordsUsedBy(change.tx, name, image).filter(({ uses }) =>
+        uses.some((use) => isPredecessor(use) && use.target === cleanPath(target)),
       );
       // A takeover mounts Compose's anonymous volumes, and names what it leaves for them with a better remedy.
       if (isReadOnly || isAnonymousName(pattern)) return [];
