@@ -391,6 +391,7 @@ async function deployNotes({ controlSocket }: Swarmd, version: number, migration
   const item = (name: string, script: string, after?: string) => {
     const labels = {
       'com.docker.stack.namespace': 'notes',
+      'com.swarmkit.stack.on-failure': 'pause',
       'traefik.http.routers.notes.rule': 'Host(`notes.example.org`)',
       ...(after && { 'com.swarmkit.after': after }),
     };
