@@ -102,7 +102,11 @@ function Content({
     case 'services':
       return item === '' ? <Services {...props} filter={filter} /> : <Service {...props} name={item} act={act} />;
     case 'stacks':
-      return item === '' ? <Stacks {...props} filter={filter} /> : <Stack {...props} name={item} act={act} filter={filter} />;
+      return item === '' ? (
+        <Stacks {...props} filter={filter} />
+      ) : (
+        <Stack {...props} name={item} act={act} filter={filter} />
+      );
     case 'cron':
       return <CronJobs {...props} filter={filter} />;
     case 'volumes':

@@ -32,7 +32,9 @@ export function History({ query }: { readonly query: URLSearchParams }): JSX.Ele
     <>
       <PeriodButtons period={range} choose={(chosen) => (location.hash = hrefOf({ range: chosen }))} />
       {until !== '' && <p class="quiet">Up to {dateText(Number(until))}</p>}
-      {searchedSinceMs !== undefined && <p class="notice">Only the entries since {dateText(oldestMs)} were searched.</p>}
+      {searchedSinceMs !== undefined && (
+        <p class="notice">Only the entries since {dateText(oldestMs)} were searched.</p>
+      )}
       {list?.notes.map((note) => (
         <p key={note} class="notice">
           {note}

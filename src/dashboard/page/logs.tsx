@@ -76,7 +76,13 @@ function Choice({
   const values = inOrder(new Set([...listed, chosen].filter(Boolean)), (value) => value.replace('/', ''));
   const choose = ({ currentTarget: { value } }: TargetedEvent<HTMLSelectElement>): void => {
     const choice = value.endsWith('/') ? { stack: value.slice(0, -1) } : { service: value };
-    location.hash = changedHref(query, { stack: undefined, service: undefined, filter: undefined, skip: undefined, ...choice });
+    location.hash = changedHref(query, {
+      stack: undefined,
+      service: undefined,
+      filter: undefined,
+      skip: undefined,
+      ...choice,
+    });
   };
   return (
     <label>

@@ -69,7 +69,9 @@ function Subtitle({ swarm, service }: ServiceProps): JSX.Element {
     <p>
       {isOnlyCron(service) ? 'cron job' : tasks}
       {service.isStopped === true && ' · stopped'}
-      {service.isStopped === true && service.mode === 'replicated' && `, starts with ${count(service.replicas, 'task')}`}
+      {service.isStopped === true &&
+        service.mode === 'replicated' &&
+        `, starts with ${count(service.replicas, 'task')}`}
       {image === '' ? '' : ` · ${imageName(image)}`}
       {stack !== undefined && [
         ' · stack ',

@@ -134,7 +134,12 @@ export function Stack(props: StackProps): JSX.Element {
 function Buttons({ name: stack, services, canIn, act }: ObjectProps & Standing): JSX.Element {
   // A button that becomes `disabled` after its use would lose the focus.
   const button = (title: string, action: Action, isPossible = true): JSX.Element => (
-    <button type="button" disabled={!canIn('deploy', stack)} aria-disabled={!isPossible} onClick={() => isPossible && act(action)}>
+    <button
+      type="button"
+      disabled={!canIn('deploy', stack)}
+      aria-disabled={!isPossible}
+      onClick={() => isPossible && act(action)}
+    >
       {title}
     </button>
   );

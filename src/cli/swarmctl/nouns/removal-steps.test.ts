@@ -13,5 +13,10 @@ it.each([
   const node = create(NodeSchema, { spec: { desiredRole: role } });
   const other = create(NodeSchema, { spec: { desiredRole: otherRole } });
   const text = removalSteps(node, 'old', [node, other], { socket: '', context: 'prod' });
-  expect(text.match(/(?<=swarmctl --context prod node |docker \w+ )\w+/g)).toEqual([...first, 'leave', 'rm', 'activate']);
+  expect(text.match(/(?<=swarmctl --context prod node |docker \w+ )\w+/g)).toEqual([
+    ...first,
+    'leave',
+    'rm',
+    'activate',
+  ]);
 });
