@@ -284,12 +284,14 @@ it('does not count maintenance pages', async () => {
 });
 
 it.each([
-  ['scaling', 'service scale shop_web=2', 2],
-  ['a deployment that changes nothing', '', 1],
-])('goes on watching after %s', async (_what, command, replicas) => {
+  ['scaling', ['service scale shop_web=2'], 2],
+  ['a deployment that changes nothing', ['deploy'], 1],
+  ['both', ['service scale shop_web=2', 'deploy'], 2],
+  ['several of them', ['deploy', 'service scale shop_web=2', 'deploy'], 2],
+])('goes on watching after %s', async (_what, commands, replicas) => {
   const { app, deploy, run, images, pass, failsAThird } = await begin();
   await deploy('web:2');
-  await (command === '' ? deploy('web:2') : run(command));
+  for (const command of commands) await (command === 'deploy' ? deploy('web:2') : run(command));
   await pass(60_000);
   app.ofNew = failsAThird;
   await pass(120_000);

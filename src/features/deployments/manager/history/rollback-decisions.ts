@@ -34,7 +34,13 @@ import {
 } from '../../../stacks/model/index.js';
 import { isCrashing, hasUnhandledFailure, type LatestDeployment } from './stack-deployments.js';
 import { rollbackChanges } from './stack-rollback.js';
-import { asInRevision, isSameService, type RollbackChanges, type RevisionMark } from './stack-revision.js';
+import {
+  asInRevision,
+  isSameService,
+  matchesVersion,
+  type RollbackChanges,
+  type RevisionMark,
+} from './stack-revision.js';
 
 /** A stack at one moment. */
 export interface StackView {
@@ -118,9 +124,9 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
  * The revisions that have served, newest first. Those that a rollback has skipped are left out: after a rollback from 5
  * to 3, these are 4 and 5. Single changes may be halves of a deployment, so for them a revision must have lasted.
  */
-function rollbackCandidates({ revisions, current }: StackView, failed: TrackedService): readonly StackRevision[] {
+function rollbackCandidates({ revisions, services }: StackView, failed: TrackedService): readonly StackRevision[] {
   const hasServed = (revision: StackRevision): boolean =>
-    isDeployed(failed) ? revision.hasRun && revision !== current : revision.state === 'good';
+    isDeployed(failed) ? revision.hasRun && !matchesVersion(revision, services) : revision.state === 'good';
   const isAbandoned = ({ number }: StackRevision): boolean =>
     revisions.some((later) => later.number > number && (later.from ?? Infinity) < number);
   return revisions.filter((revision) => hasServed(revision) && !isAbandoned(revision)).reverse();

@@ -18,8 +18,16 @@ import { replicaCountOf } from '../../../../specs/scaling.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import type { ReleaseTraffic } from '../../../proxy/manager/index.js';
 import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../proxy/model/request-counts.js';
-import { deploymentsOf, releasedServices, releasingDeployment, taskDigest } from '../../../stacks/model/index.js';
+import {
+  deploymentsOf,
+  releasedServices,
+  releasingDeployment,
+  revisionsOf,
+  servicesOfStack,
+  taskDigest,
+} from '../../../stacks/model/index.js';
 import { upstreamOf } from '../../../start-order/model/index.js';
+import { matchesVersion } from '../../manager/history/stack-revision.js';
 import { isBusy } from './steps.js';
 import { canCompare, isOfRelease, isRouted, servingTasks } from './tasks.js';
 
@@ -49,10 +57,13 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
   return { ...deployment, services, wayBack: repeated.wayBack, wayBackPrunes: repeated.wayBackPrunes };
 }
 
-/** The deployment before, if it has led to the same revision. */
-function repeatedDeployment(tx: ReadTransaction, { stack, number, revision }: Deployment): Deployment | undefined {
+/** The deployment before, if nothing but scaling has changed the stack since. */
+function repeatedDeployment(tx: ReadTransaction, { stack, number }: Deployment): Deployment | undefined {
   const earlier = releasingDeployment(deploymentsOf(tx, stack).filter((one) => one.number < number));
-  return earlier?.revision === revision && revision > 0 ? earlier : undefined;
+  const services = servicesOfStack(tx, stack);
+  const since = revisionsOf(tx, stack).filter((one) => one.number >= (earlier?.revision ?? Infinity));
+  const isSame = since[0]?.number === earlier?.revision && since.every((one) => matchesVersion(one, services));
+  return isSame ? earlier : undefined;
 }
 
 function releaseOf(
