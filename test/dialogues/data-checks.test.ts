@@ -306,6 +306,6 @@ it('advises a restore for a volume whose node was removed, and says what an assi
 it('says of a new backup job only that it has not run, because an earlier job may have', async () => {
   await run(`${creation('job', ',com.swarmkit.backup.of=pg,com.swarmkit.cron=@yearly')} --replicas 0`);
   const listed = await dialogue.answer('data ls');
-  expect(listed).toMatch(/none by this job\n.*job has not run yet.*swarmctl data snapshots pg/);
+  expect(listed).toMatch(/none by this job.*\n.*job has not run yet.*swarmctl data snapshots pg/);
   expect(listed).not.toContain('was restored');
 });

@@ -111,7 +111,7 @@ it('keeps replicas with volumes of their own on different nodes', async () => {
 
 it.each([
   ['was removed', ['service rm a']],
-  ['has replaced one of them', ['service rm a', service('a', '--volume log2:/log', IN_STACK)]],
+  ['has replaced one of them', ['service rm a', service('a', '--volume log2:/log --lose PRINTED', IN_STACK)]],
 ])('keeps the volumes of a service together that %s', async (_, changes) => {
   await run(service('a', '--volume log:/log', IN_STACK), 'advance 5s', ...changes, 'advance 5s', 'nodes w2 w3', DRAIN);
   expect(places()).toMatchObject({ va: 'w2', log: 'w2' });
