@@ -69,7 +69,8 @@ it('knows the last good backup after later ones have failed and its run is gone'
   expect(last()).toEqual({ ...good, hasFailed: true });
   await deploy('good');
   await untilMinute(8.5);
-  expect(last()).toEqual({ ...good, succeededMs: expect.toSatisfy((ms: number) => ms > startMs + 8 * 60_000) });
+  const isAfter = (minutes: number) => expect.toSatisfy((ms: number) => ms >= startMs + minutes * 60_000);
+  expect(last()).toEqual({ ...good, startedMs: isAfter(8), succeededMs: isAfter(8.05) });
   await world.wait(control().removeService({ serviceId: job()!.id }, CALL));
   expect(world.store.view((tx) => tx.find('resource', by.resourceKind('com.swarmkit.backup.record')))).toEqual([]);
 });

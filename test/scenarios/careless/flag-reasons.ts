@@ -94,6 +94,10 @@ export const FLAG_REASONS: Readonly<Record<string, readonly string[]>> = {
     'cluster update --keep-logs --keep-logs-size --keep-images',
   ),
 
+  'It only limits standby copies, whose rules `test/scenarios/backups/standby-copies.test.ts` tries with it.': flags(
+    'cluster update --standby-traffic',
+  ),
+
   'It is for the scripts around restic, which the simulator does not run.': flags(
     'data backup --keep --pause --allow-changes',
   ),
