@@ -141,7 +141,8 @@ export function judgeService(
       : undefined) ?? verdictOf(counted, service, tasks, progress);
   // The reason may quote a task's error, and that error may quote hidden values of the task's spec. They can be masked
   // only while the task exists, so a masked reason is stored now. It stays empty if no task has had an error.
-  const hasTaskError = counted.endedTaskIds.length > 0 || tasks.current.some(isOverdue);
+  const hasTaskError =
+    counted.endedTaskIds.length > 0 || tasks.unreachable !== undefined || tasks.current.some(isOverdue);
   const specs = verdict.reason !== '' && hasTaskError ? [...new Set(tasks.all.map(({ spec }) => spec))] : [];
   const maskedReason = specs.length === 0 ? '' : textMask([service, ...specs], service.spec?.task)(verdict.reason);
   return { ...counted, ...verdict, maskedReason };

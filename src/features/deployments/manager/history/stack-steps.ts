@@ -231,6 +231,8 @@ function whyFailed({ tx, services, latest }: StackView, name: string): string {
     .find('task', by.service(service?.id ?? ''))
     .filter(hasFailed)
     .sort((a, b) => Number((b.meta?.version?.index ?? 0n) - (a.meta?.version?.index ?? 0n)));
-  const cause = (service && failedWait(service)) ?? (task && taskReason(task));
+  // A task that never gets healthy, or listens on another port, fails its deployment without ending.
+  const ofLiveTask = latest.services.find((one) => one.name === name && one.endedTaskIds.length === 0)?.maskedReason;
+  const cause = (service && failedWait(service)) ?? (ofLiveTask || (task && taskReason(task)));
   return `the update of ${name} failed${cause === undefined ? '' : `: ${cause}`}`;
 }
