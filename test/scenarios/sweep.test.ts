@@ -31,7 +31,8 @@ const REFUSED: Readonly<Record<string, RegExp>> = {
     /^swarmctl (stack|task) (run|exec|attach|cp|port-forward)|terminal|data (move|assign|forget)|^call (Tunnels|Images|Data|Adoptions|Handbacks|Folders)\./,
   'needs a repository': /data (backup|snapshots|export|restore)|snapshots|test-backup|^call (Restores|SwarmBackups)\./,
   'needs a certificate': /certificate/i,
-  'needs a cron job, an earlier version, a lost volume or a finding': /service run|(plans|does) (run|fail-over)|rollback|dismiss/i,
+  'needs a cron job, an earlier version, a lost volume or a finding':
+    /service run|(plans|does) (run|fail-over)|rollback|dismiss/i,
   'tells that the swarm is sick, or would be': /stack follow|proxy disable|DisableProxy|DELETE \/nodes|RemoveNode/,
   'is for nodes':
     /^call (Dispatcher|Heartbeats|\w+Reports|LogBroker|NodeCA|ResourceAllocator|VolumeChecks|Coordination)\.|Routes$/,

@@ -129,7 +129,7 @@ requires({ ...NEEDED, earlierRelease: true })('the folders of a Compose project'
     await writeFile(`${onManager}/site/seed`, 'other');
     const ids = printedIds(await run(onManager, 'swarmctl stack deploy shop --yes', 1));
     expect(await run(onManager, `swarmctl stack deploy shop --yes --lose ${ids}`)).toMatch(
-      /site\/seed: not sent[^]*warning: .\/app.ini was replaced[^]*is deployed/,
+      /site\/seed has changed[^]*warning: .\/app.ini was replaced[^]*is deployed/,
     );
     expect(await inTask('shop_app', reading)).toBe('2sent+seed++2kept\npage\nseed\nuploads\n999\n');
     await run(home, 'swarmctl stack rollback shop --yes');

@@ -97,7 +97,7 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
       const before = await w1.containers();
       expect(await deploy(1)).not.toMatch(/gets an empty|revision 3/);
       expect([await containerOf('notes_old'), await w1.containers()]).toEqual([container, before]);
-      expect((await control('data ls -q')).trim().split('\n')).toEqual(await volumes());
+      expect((await control('data ls -q')).match(/^\w+$/gm)).toEqual(await volumes());
     });
 
     it('leaves a service of the docker command as on stock', async () => {

@@ -40,7 +40,7 @@ requires({ ...PROXY_LAB, earlierRelease: true })('a Compose project in a swarm o
   const deploy = `stack deploy shop --yes --file ${directory}/compose.yaml`;
   let swarm: ProxyLab;
 
-  const containers = () => Promise.all(swarm.hosts.map((host) => host.containers()));
+  const containers = (stack?: string) => Promise.all(swarm.hosts.map((host) => host.containers(stack)));
   const untilRouted = () =>
     eventually(async () => expect(await swarm.swarmctl('proxy status')).toContain('Nodes: n1, n2, n3\n'), HEAVY);
 
@@ -87,9 +87,10 @@ requires({ ...PROXY_LAB, earlierRelease: true })('a Compose project in a swarm o
     expect(await swarm.swarmctl('data ls -q')).toContain('shop_rows');
   });
 
-  step('loses no request and no task in the last step of an upgrade, which looks at the proxy', async () => {
-    const before = await containers();
+  step("loses no request and none of the project's tasks in the last step, which updates the proxy", async () => {
+    const before = await containers('shop');
+    expect(before.some(({ size }) => size > 0)).toBe(true);
     await expectNoLoss('the update of the proxy', () => swarm.swarmctl('proxy enable --upgrade'));
-    expect(await containers()).toEqual(before);
+    expect(await containers('shop')).toEqual(before);
   });
 });

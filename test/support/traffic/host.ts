@@ -65,12 +65,13 @@ export class Host {
   }
 
   /** The running containers of tasks: their ids by the id of the task. */
-  async containers(): Promise<ReadonlyMap<string, string>> {
+  async containers(stack?: string): Promise<ReadonlyMap<string, string>> {
     type Listed = { readonly Id: string; readonly Labels: Readonly<Record<string, string>> };
     const listed = await this.dockerd.engine.json<readonly Listed[]>('GET', '/containers/json');
     return new Map(
-      listed.flatMap(({ Id, Labels: { 'com.docker.swarm.task.id': task } }) =>
-        task === undefined ? [] : [[task, Id]],
+      listed.flatMap(
+        ({ Id, Labels: { 'com.docker.swarm.task.id': task, 'com.docker.swarm.service.name': service } }) =>
+          task === undefined || (stack !== undefined && !service?.startsWith(`${stack}_`)) ? [] : [[task, Id]],
       ),
     );
   }
