@@ -10,8 +10,9 @@ import {
 } from '../../../api/index.js';
 import { refusal } from '../../../base/index.js';
 import { waitOf } from '../../../specs/waits.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { upstreamOf } from '../../start-order/model/index.js';
+import { storedUpstreamOf } from '../../start-order/model/stored-upstream.js';
 import { deploymentsOf, isInTheWay } from '../../stacks/model/index.js';
 import { itemName, itemsToWrite, undeclared } from './items.js';
 
@@ -53,7 +54,7 @@ export function checkTakeOver(tx: ReadTransaction, stack: string, declared: Decl
   for (const { name, serviceId, change } of unfinished) {
     const own = [CREATED, UPDATED].includes(change) && left.has(name) ? tx.get('service', serviceId) : undefined;
     if (own === undefined) continue;
-    const job = upstreamOf(own, (one) => tx.find('service', by.name(one))[0]).find((one) => replaced.has(one.name));
+    const job = storedUpstreamOf(tx, own).find((one) => replaced.has(one.name));
     if (job === undefined) continue;
     throw refusal(
       `nothing was changed: ${name} is not in the file, and would start after another version of job ${job.name} ` +

@@ -55,7 +55,8 @@ import { lastBackups } from '../../backups/model/index.js';
 import { dataRemedy } from '../../data/manager/index.js';
 import { isChangedByStackRollback } from '../../deployments/manager/way-back.js';
 import { previewsInTheWay } from '../../previews/model/in-the-way.js';
-import { currentTasks, upstreamOf, waitingInOrder } from '../../start-order/model/index.js';
+import { currentTasks, waitingInOrder } from '../../start-order/model/index.js';
+import { storedUpstreamOf } from '../../start-order/model/stored-upstream.js';
 import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
 import { rollbackRemedy } from './member-rules.js';
 import { preparationCause, usedAttemptsCause } from './replica-waits.js';
@@ -130,7 +131,7 @@ export function findingOfService(facts: ServiceFacts, before: Shortage | undefin
 /** The findings that may be the cause of a waiting service's problem: those of the services that it starts after. */
 function causes({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'follows'> {
   if ((waitOf(service, tasks) ?? failedWaitOf(service)) === undefined) return {};
-  const upstream = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
+  const upstream = storedUpstreamOf(tx, service);
   return { follows: upstream.map(({ name }) => serviceFindingId(name)) };
 }
 

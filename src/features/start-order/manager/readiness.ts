@@ -30,7 +30,8 @@ import { hasStopPhase, isStopped } from '../../../specs/stops.js';
 import type { DirtyCheck } from '../../../specs/task-dirty.js';
 import { awaitsHealth, updateWait, waitOf, type Obstacle, type Wait } from '../../../specs/waits.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { isPatient, isSameImage, upstreamOf, waitFor, type Upstream } from '../model/index.js';
+import { isPatient, isSameImage, waitFor, type Upstream } from '../model/index.js';
+import { storedUpstreamOf } from '../model/stored-upstream.js';
 
 /** A service that waits for its dependencies, with what is needed to check them. */
 export interface Waiter {
@@ -46,7 +47,7 @@ export interface Waiter {
  * is not ready.
  */
 export function nextWait(waiter: Waiter): Wait | undefined {
-  const upstreams = upstreamOf(waiter.service, (name) => waiter.tx.find('service', by.name(name))[0]);
+  const upstreams = storedUpstreamOf(waiter.tx, waiter.service);
   const waits = upstreams.flatMap((upstream) => {
     const obstacle = obstacleIn(upstream, waiter);
     return obstacle === undefined ? [] : [waitFor(upstream, obstacle)];
@@ -58,7 +59,7 @@ export function nextWait(waiter: Waiter): Wait | undefined {
 
 /** Whether the other service is not ready for the waiting one yet, but may get there by itself. */
 export function isBusyFor(waiter: Waiter, other: Service): boolean {
-  const upstreams = upstreamOf(waiter.service, (name) => waiter.tx.find('service', by.name(name))[0]);
+  const upstreams = storedUpstreamOf(waiter.tx, waiter.service);
   const isStartEnough = upstreams.some((one) => one.service?.id === other.id && one.isStartEnough);
   return obstacleIn({ service: { ...other, updateStatus: undefined }, isStartEnough }, waiter) === 'busy';
 }

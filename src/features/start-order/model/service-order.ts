@@ -1,10 +1,11 @@
 import { wrongLabel, type Service } from '../../../api/index.js';
 import { isCronJob } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import type { ReadTransaction } from '../../../store/index.js';
 import { afterNames } from './after.js';
 import { AFTER_LABEL } from './labels.js';
-import { upstreamOf, type Upstream } from './upstream.js';
+import { storedUpstreamOf } from './stored-upstream.js';
+import type { Upstream } from './upstream.js';
 
 /** Refuses a start order that could never be met. One that a stock manager has already accepted is let through. */
 export function checkOrder(tx: ReadTransaction, service: Service, old?: Service): void {
@@ -17,7 +18,7 @@ function problemOf(tx: ReadTransaction, service: Service): string | undefined {
   if (afterNames(service.spec).length === 0) return undefined;
   if (isCronJob(service))
     return `a cron job starts by its schedule and cannot wait; remove this label or ${CRON_LABEL}`;
-  const upstreams = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]);
+  const upstreams = storedUpstreamOf(tx, service);
   const itself = upstreams.find((each) => each.service === service);
   if (itself !== undefined) return `a cycle: ${cycleWords(itself)}; first remove one of these names from its label`;
   const cron = upstreams.find((each) => each.via === undefined && each.service && isCronJob(each.service));

@@ -32,7 +32,7 @@ import {
 } from '../../../data/model/index.js';
 import { isDoubtful } from '../../../proxy/model/evidence.js';
 import { servicesIn, servicesOfStack, taskDigest, type StackRevision } from '../../../stacks/model/index.js';
-import { upstreamOf } from '../../../start-order/model/index.js';
+import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
 import type { RollbackChanges } from './stack-revision.js';
 
 /** A rollback that the swarm considers for a failed deployment. */
@@ -120,7 +120,7 @@ function whyUnfitForSchema(rollback: IntendedRollback, { earlier, now, tasks, en
 
 /** The started tasks of the jobs that the service waits for, if the target revision has another program for them. */
 function migrationRunsBefore({ tx, target }: IntendedRollback, service: Service): readonly Task[] {
-  const jobs = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]).flatMap((upstream) =>
+  const jobs = storedUpstreamOf(tx, service).flatMap((upstream) =>
     upstream.service !== undefined && isJob(upstream.service) ? [upstream.service] : [],
   );
   const isNew = (job: Service): boolean =>

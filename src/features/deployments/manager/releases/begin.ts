@@ -15,7 +15,7 @@ import {
 import { networkModeOf } from '../../../../specs/groups.js';
 import { memberOf } from '../../../../specs/members.js';
 import { replicaCountOf } from '../../../../specs/scaling.js';
-import { by, type ReadTransaction } from '../../../../store/index.js';
+import type { ReadTransaction } from '../../../../store/index.js';
 import type { ReleaseTraffic } from '../../../proxy/manager/index.js';
 import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../proxy/model/request-counts.js';
 import {
@@ -26,7 +26,7 @@ import {
   servicesOfStack,
   taskDigest,
 } from '../../../stacks/model/index.js';
-import { upstreamOf } from '../../../start-order/model/index.js';
+import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
 import { matchesVersion } from '../../manager/history/stack-revision.js';
 import { isBusy } from './steps.js';
 import { canCompare, isOfRelease, isRouted, servingTasks } from './tasks.js';
@@ -109,9 +109,7 @@ function workersOf(tx: ReadTransaction, routed: Service, entries: readonly Deplo
     (one) => imageOfSpec(one.spec?.task) === imageOfSpec(routed.spec?.task) && !isRouted(tx, one),
   );
   if (alike.length === 0) return [];
-  const needed = updated
-    .filter((one) => isRouted(tx, one))
-    .flatMap((one) => upstreamOf(one, (name) => tx.find('service', by.name(name))[0]));
+  const needed = updated.filter((one) => isRouted(tx, one)).flatMap((one) => storedUpstreamOf(tx, one));
   return alike
     .filter((one) => memberOf(one) === undefined && networkModeOf(one.spec?.task)?.kind !== 'sidecar')
     .map(({ id }) => id)

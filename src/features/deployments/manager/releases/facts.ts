@@ -18,7 +18,7 @@ import { by, type ReadTransaction } from '../../../../store/index.js';
 import { hasStickySessions } from '../../../proxy/model/index.js';
 import { requestsIn, slowerThan } from '../../../proxy/model/request-counts.js';
 import { isFinished } from '../../../stacks/model/index.js';
-import { upstreamOf } from '../../../start-order/model/index.js';
+import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
 import type { Traffic } from './begin.js';
 import { mayStartOld } from './old-task.js';
 import { NO_REQUESTS, type Tally } from './scores.js';
@@ -92,9 +92,7 @@ function isChanging(entry: DeployedService, { service, release }: Subject): bool
  * service needs, so the stack's unchanged services count too, unless they are meant to have no tasks.
  */
 function isDependencyDown(tx: ReadTransaction, { deployment, service }: Subject, nowMs: number): boolean {
-  const declared = upstreamOf(service, (name) => tx.find('service', by.name(name))[0]).flatMap(
-    (upstream) => upstream.service ?? [],
-  );
+  const declared = storedUpstreamOf(tx, service).flatMap((upstream) => upstream.service ?? []);
   const unchanged = deployment.services
     .filter(({ change }) => change === DeployedService_Change.UNCHANGED)
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
