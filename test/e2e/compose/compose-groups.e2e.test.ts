@@ -17,7 +17,7 @@ import {
 } from '../../support/installation/machines.js';
 import { eventually } from '../../support/networks/probes.js';
 import { COMPOSE_5, requires, TRAEFIK } from '../../support/runner/requirements.js';
-import { converged } from '../../support/lab/swarm.js';
+import { converged, updateCompleted } from '../../support/lab/swarm.js';
 import { swarmctl } from '../../support/lab/swarmctl.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
 
@@ -94,6 +94,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true, https: true })('ser
         host.engine
           .ok(words(`ps --quiet --no-trunc --filter name=${name}_${service} ${flags}`))
           .then((ids) => ids.trim());
+      await updateCompleted(m1.docker, `${name}_vpn`, HEAVY);
       const killed = await containers(here, 'vpn');
       await here.engine.ok(['kill', killed]);
       await eventually(

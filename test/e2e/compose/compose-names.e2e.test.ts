@@ -16,7 +16,7 @@ import {
 import { eventually, OUTSIDE } from '../../support/networks/probes.js';
 import { importPrograms } from '../../support/images/programs-image.js';
 import { COMPOSE_5, ETCD, NGINX, REDIS, requires } from '../../support/runner/requirements.js';
-import { containersOf } from '../../support/lab/swarm.js';
+import { containersOf, updateCompleted } from '../../support/lab/swarm.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
 
 const LONG = { timeout: 420_000 };
@@ -184,6 +184,7 @@ requires({ ...MACHINES, newestClients: true, compose5: true, etcd: true, redis: 
         it('keeps the backend reachable through an update and a crash', LONG, async () => {
           await update({ ...on('w1', { restart_policy: { delay: '1s' } }), command: OWN_PAGE });
           await showsNewTask(worker);
+          await updateCompleted(manager.docker, back(), HEAVY);
           await worker.engine.ok(['kill', ...(await containersOf(worker.engine, back())).map(({ ID }) => ID)]);
           await showsNewTask(worker);
         });

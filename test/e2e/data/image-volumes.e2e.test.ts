@@ -116,7 +116,9 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
       await inTask('plain_pg', 'cd /srv/data; mkdir base global; echo 17 >PG_VERSION');
       const container = await containerOf('plain_pg');
       await m1.docker.ok(words('service update -d --label-add com.swarmkit.data.keep=true plain_pg'));
-      await waitFor('the record', async () => (await control('data ls')).includes('plain_pg'));
+      const isRecorded = async () =>
+        (await control('data ls -q')).match(/^[\da-f]{64}$/gm)?.length === SERVICES.length + 1;
+      await waitFor('the record', isRecorded);
       expect(await containerOf('plain_pg')).toBe(container);
       const since = new Date().toISOString();
       await m1.docker.ok(words('service update -q --force --update-order start-first plain_pg'));

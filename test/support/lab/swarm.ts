@@ -113,6 +113,18 @@ export async function runningTasks(docker: DockerCli, service: string): Promise<
   return tasks.filter((task) => task.DesiredState === 'Running' && task.CurrentState === 'Running');
 }
 
+/** Waits until the service's update is no longer monitored. A task that is killed sooner fails the update. */
+export async function updateCompleted({ engine }: DockerCli, service: string, options?: WaitOptions): Promise<void> {
+  const isCompleted = async (): Promise<boolean> => {
+    const { UpdateStatus } = await engine.json<{ readonly UpdateStatus?: { readonly State: string } }>(
+      'GET',
+      `/services/${encodeURIComponent(service)}`,
+    );
+    return UpdateStatus?.State === 'completed';
+  };
+  await waitFor(`the update of ${service} to complete`, isCompleted, options);
+}
+
 /** Waits until exactly this many tasks should run, and all of them are running. */
 export function converged(
   docker: DockerCli,
