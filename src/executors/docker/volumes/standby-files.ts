@@ -5,7 +5,7 @@ import type { HeldRound, Round, RoundCosts, RoundVolume, StandbyFiles } from '..
 import { errorText, refusal, toSwarmError } from '../../../base/index.js';
 import { CopyProcess } from '../../../platform/changed-files/copy-process.js';
 import { tooSlow } from '../../../platform/changed-files/protocol.js';
-import type { RoundPlace } from '../../../platform/changed-files/rounds/protocol.js';
+import type { PassCost, RoundPlace } from '../../../platform/changed-files/rounds/protocol.js';
 import { ledgerPath, statePath, type StandbyState } from '../../../platform/changed-files/rounds/saved-files.js';
 import { unlessMissing } from '../../../platform/project-folders/open-folder.js';
 import { NodeDisk } from '../../../platform/storage/disk.js';
@@ -153,22 +153,16 @@ export class EngineStandbys implements StandbyFiles {
     signal: AbortSignal,
   ): Promise<void> {
     const names = volumes.map(({ name }) => name);
-    let last = { workMs: Infinity, slowest: 0 };
-    for (let pass = 0; pass < ATTEMPTS_MAX && last.workMs > SHORT_SHARE * limitMs; pass++) {
-      const before = last;
-      last = await copier.call('livePass', undefined, signal);
-      costs.usedMs += last.workMs;
-      if (await copier.call('isInstant', undefined, signal)) return this.#noteRest(volumes);
-      if (last.workMs > before.workMs / 2) break;
-    }
-    const slowVolume = names[last.slowest] ?? '';
-    if (last.workMs > limitMs) {
-      costs.slowVolume = slowVolume;
-      throw tooSlow(limitMs);
-    }
     const onResumed = (pausedMs: number): void => void (costs.pausedMs += pausedMs);
-    const request = { volumes: names, copiers: [copier], neededMs: last.workMs, limitMs, onResumed };
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const last = await passUntilShort(copier, SHORT_SHARE * limitMs, costs, signal);
+      if (last === undefined) return this.#noteRest(volumes);
+      const slowVolume = names[last.slowest] ?? '';
+      if (last.workMs > limitMs) {
+        costs.slowVolume = slowVolume;
+        throw tooSlow(limitMs);
+      }
+      const request = { volumes: names, copiers: [copier], neededMs: last.workMs, limitMs, onResumed };
       await this.pauses
         .during(request, (pause, limited) => copier.call('pausedPass', pause, limited), signal)
         .catch((error: unknown) => {
@@ -177,7 +171,7 @@ export class EngineStandbys implements StandbyFiles {
         });
       if (await copier.call('afterPause', undefined, signal)) return;
     }
-    throw refusal('files that had been at rest kept changing around the pause');
+    throw refusal('a checkpoint, or a change of files that had been at rest, has spoiled each pause');
   }
 
   /** From now on, any write changes a file's times. So the fingerprint tells of it, and no process is needed. */
@@ -203,6 +197,24 @@ export class EngineStandbys implements StandbyFiles {
     if (root === undefined || beside === undefined) throw refusal(`swarmd cannot reach the files of volume ${name}`);
     return { root, beside };
   }
+}
+
+/** Makes live passes while they get shorter. Returns the cost of the last, or undefined if the files are at rest. */
+async function passUntilShort(
+  copier: CopyProcess,
+  shortMs: number,
+  costs: RoundCosts,
+  signal: AbortSignal,
+): Promise<PassCost | undefined> {
+  let last = { workMs: Infinity, slowest: 0 };
+  for (let pass = 0; pass < ATTEMPTS_MAX && last.workMs > shortMs; pass++) {
+    const before = last;
+    last = await copier.call('livePass', undefined, signal);
+    costs.usedMs = await copier.call('usedMs', undefined, signal);
+    if (await copier.call('isInstant', undefined, signal)) return undefined;
+    if (last.workMs > before.workMs / 2) break;
+  }
+  return last;
 }
 
 async function stateAt({ beside }: RoundPlace): Promise<StandbyState> {

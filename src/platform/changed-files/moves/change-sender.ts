@@ -26,6 +26,12 @@ interface Freeze {
   readonly coldBeforeMs: number;
 }
 
+interface PassOptions {
+  readonly freeze?: Freeze;
+  /** Chooses files that may stay as the last pass without this option, or a later one, has found them. */
+  readonly mayLag?: ((path: string) => boolean) | undefined;
+}
+
 export interface ChangeSenderDeps {
   readonly system: SystemCalls;
   readonly nowMs: () => number;
@@ -58,6 +64,8 @@ export class ChangeSender implements Disposable {
   readonly #changedDirectories = new Set<string>();
   readonly #skipped = new Map<string, FileVersion>();
   #freeze: Freeze | undefined;
+  /** The number of the last pass in which no file could lag. */
+  #wholePass = Infinity;
   #pass = { number: 0, isFinal: false, bytes: 0, totalBytes: 0 };
 
   /** @param ledger what the receiver has already. Without one, it is empty. */
@@ -77,15 +85,20 @@ export class ChangeSender implements Disposable {
     return this.#entries.size;
   }
 
+  get paths(): Iterable<string> {
+    return this.#entries.keys();
+  }
+
   /**
    * Returns the digest.
    * @param isFinal whether all writers have stopped. The receiver then ends up with an exact copy.
    */
-  pass(isFinal: boolean, freeze?: Freeze): string {
+  pass(isFinal: boolean, options: PassOptions = {}): string {
     this.#pass = { number: this.#pass.number + 1, isFinal, bytes: 0, totalBytes: 0 };
-    this.#freeze = freeze;
+    this.#freeze = options.freeze;
+    if (options.mayLag === undefined) this.#wholePass = this.#pass.number;
     if (isFinal) this.deps.send({ kind: 'verify' });
-    const { changed, inodes, digest } = this.#scan(freeze);
+    const { changed, inodes, digest } = this.#scan(options);
     // This frees space first. Renamed files keep their old names until they have the new ones.
     this.#removeUnseen(({ identity, ino }) => identity !== DIRECTORY && !inodes.has(ino));
     this.#forEach(changed.reverse(), (path, found, parent) => this.#sendEntry(path, found, parent));
@@ -119,10 +132,7 @@ export class ChangeSender implements Disposable {
     scanFiles(this.#root, undefined, (path, stats) => {
       if (isSameVersion(this.#skipped.get(path), stats)) this.#skipped.delete(path);
     });
-    for (const path of this.#skipped.keys()) {
-      const file = this.#entries.get(path)?.file;
-      if (file !== undefined) file.version = undefined;
-    }
+    for (const path of this.#skipped.keys()) this.#forgetVersion(path);
     return this.#skipped.size === 0;
   }
 
@@ -177,7 +187,13 @@ export class ChangeSender implements Disposable {
     return true;
   }
 
-  #scan(freeze: Freeze | undefined): {
+  /** Whether the receiver has the file as it was during the last whole pass, or later. */
+  #isRecent(file: SentFile | undefined, stats: Stats): boolean {
+    if (file?.ino !== stats.ino || !stats.isFile() || this.#wholePass > this.#pass.number) return false;
+    return file.version !== undefined || file.sentInPass >= this.#wholePass;
+  }
+
+  #scan({ freeze, mayLag }: PassOptions): {
     readonly changed: string[];
     readonly inodes: ReadonlySet<number>;
     readonly digest: string;
@@ -196,6 +212,7 @@ export class ChangeSender implements Disposable {
       this.deps.progress(0, 0);
       if (entry !== undefined) entry.seenInPass = this.#pass.number;
       if (isSameVersion(entry?.file.version, stats)) return;
+      if (mayLag?.(path) === true && this.#isRecent(entry?.file, stats)) return;
       if (stats.isFile() && !inodes.has(stats.ino)) this.#pass.totalBytes += dataBytesOf(stats);
       changed.push(path);
       inodes.add(stats.ino);
@@ -303,8 +320,7 @@ export class ChangeSender implements Disposable {
   }
 
   #markDirectory(path: string): void {
-    const file = this.#entries.get(path)?.file;
-    if (file !== undefined) file.version = undefined;
+    this.#forgetVersion(path);
     this.#changedDirectories.add(path);
   }
 
@@ -322,6 +338,12 @@ export class ChangeSender implements Disposable {
   /** An entry has changed since the scan. The next pass will find it, if there is one. */
   #tolerateChange(path: string): void {
     if (this.#pass.isFinal) throw otherWriter(path);
+    this.#forgetVersion(path);
+  }
+
+  #forgetVersion(path: string): void {
+    const file = this.#entries.get(path)?.file;
+    if (file !== undefined) file.version = undefined;
   }
 }
 

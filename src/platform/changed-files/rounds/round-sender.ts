@@ -1,9 +1,11 @@
 import { linkSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 
 import { ChangeSender, type ChangeSenderDeps } from '../moves/change-sender.js';
 import { decodeLedger, encodeLedger } from '../moves/ledger.js';
 import type { Pause } from '../protocol.js';
 import { FrameWriter } from './frames.js';
+import { dataDirectoriesAmong, isTableFile, readCheckpoints, type Checkpoints } from './postgres-log.js';
 import type { PassCost, RoundVolume } from './protocol.js';
 import { LEDGER_PREFIX, ledgerPath, saveFile } from './saved-files.js';
 
@@ -14,6 +16,17 @@ const HELD_BYTES_MAX = 128 * 2 ** 20;
 const CHECKED_ENTRIES_MAX = 5_000;
 const COLD_MS = 60 * 60_000;
 
+/** How often the tables of PostgreSQL are read again because a checkpoint has come meanwhile. */
+const TABLE_PASSES_MAX = 3;
+
+/** One volume of the round. */
+interface Source extends RoundVolume {
+  readonly sender: ChangeSender;
+  /** Those after which the tables of PostgreSQL were read. */
+  checkpoints: Checkpoints;
+  hasChanged: boolean;
+}
+
 export interface RoundSenderDeps extends Pick<ChangeSenderDeps, 'system' | 'nowMs'> {
   readonly write: (data: Uint8Array) => void;
   /** The processor time of this process. */
@@ -23,30 +36,33 @@ export interface RoundSenderDeps extends Pick<ChangeSenderDeps, 'system' | 'nowM
 /** Sends one round of all volumes of a unit. After an error it must not be used again. README.md has the rules. */
 export class RoundSender implements Disposable {
   readonly #frames: FrameWriter;
-  readonly #senders: ChangeSender[] = [];
-  readonly #changed = new Set<number>();
+  readonly #sources: Source[] = [];
   #pause: Pause | undefined;
+  #hasReadInPause = false;
 
   constructor(
-    private readonly volumes: readonly RoundVolume[],
+    volumes: readonly RoundVolume[],
     private readonly deps: RoundSenderDeps,
   ) {
     this.#frames = new FrameWriter(deps.write);
     for (const [index, volume] of volumes.entries()) {
       const send: ChangeSenderDeps['send'] = (change, data) => {
         if (!('path' in change)) return;
-        this.#changed.add(index);
+        source.hasChanged = true;
         this.#frames.add(index, change, data);
       };
       const progress = (): void => this.#checkPause();
-      this.#senders.push(new ChangeSender(volume.root, { ...deps, send, progress }, loadLedger(volume)));
+      const sender = new ChangeSender(volume.root, { ...deps, send, progress }, loadLedger(volume));
+      const source: Source = { ...volume, sender, checkpoints: new Map(), hasChanged: false };
+      this.#sources.push(source);
     }
   }
 
   livePass(): PassCost {
-    const costs = this.#senders.map((sender) => {
+    for (const source of this.#sources) readTables(source);
+    const costs = this.#sources.map((source) => {
       const startMs = this.deps.usedMs();
-      sender.pass(false);
+      source.sender.pass(false, { mayLag: tablesOf(source) });
       return this.deps.usedMs() - startMs;
     });
     this.#frames.flush();
@@ -54,21 +70,27 @@ export class RoundSender implements Disposable {
   }
 
   isInstant(): boolean {
-    return this.#senders.every((sender) => sender.isAsSent());
+    return this.#sources.every(({ sender }) => sender.isAsSent());
   }
 
+  /** After a new checkpoint it reads nothing, because the tables would take too long. */
   pausedPass(pause: Pause): void {
+    this.#hasReadInPause = this.#sources.every(({ root, checkpoints }) =>
+      isDeepStrictEqual(readCheckpoints(root, checkpoints.keys()), checkpoints),
+    );
+    if (!this.#hasReadInPause) return;
     this.#pause = pause;
     this.#frames.isHolding = true;
-    for (const sender of this.#senders) {
-      const coldBeforeMs = sender.entryCount > CHECKED_ENTRIES_MAX ? pause.sinceMs - COLD_MS : -Infinity;
-      sender.pass(true, { sinceMs: pause.sinceMs, coldBeforeMs });
+    for (const source of this.#sources) {
+      const coldBeforeMs = source.sender.entryCount > CHECKED_ENTRIES_MAX ? pause.sinceMs - COLD_MS : -Infinity;
+      source.sender.pass(true, { freeze: { sinceMs: pause.sinceMs, coldBeforeMs }, mayLag: tablesOf(source) });
     }
     this.#pause = undefined;
   }
 
   afterPause(): boolean {
-    const isInstant = this.#senders.map((sender) => sender.areSkippedAsSent()).every(Boolean);
+    if (!this.#hasReadInPause) return false;
+    const isInstant = this.#sources.map(({ sender }) => sender.areSkippedAsSent()).every(Boolean);
     this.#frames.isHolding = false;
     this.#frames.flush();
     return isInstant;
@@ -76,19 +98,18 @@ export class RoundSender implements Disposable {
 
   /** Keeps the ledgers of both rounds, because only the target will know whether it has got this one. */
   end(id: string): void {
-    for (const [index, { beside, base }] of this.volumes.entries()) {
+    for (const { beside, base, sender, hasChanged } of this.#sources) {
       const [before, after] = [ledgerPath(beside, base), ledgerPath(beside, id)];
       for (const name of readdirSync(beside))
         if (name.startsWith(LEDGER_PREFIX) && `${beside}/${name}` !== before) rmSync(`${beside}/${name}`);
-      const sender = this.#senders[index];
-      if (sender !== undefined && this.#changed.has(index)) saveFile(after, encodeLedger(sender.ledger()));
+      if (hasChanged) saveFile(after, encodeLedger(sender.ledger()));
       else linkSync(before, after);
     }
     this.#frames.commit();
   }
 
   [Symbol.dispose](): void {
-    for (const sender of this.#senders) sender[Symbol.dispose]();
+    for (const { sender } of this.#sources) sender[Symbol.dispose]();
   }
 
   #checkPause(): void {
@@ -96,6 +117,20 @@ export class RoundSender implements Disposable {
     if (this.deps.nowMs() > this.#pause.untilMs) throw new Error('the pause has reached its limit');
     if (this.#frames.waitingBytes > HELD_BYTES_MAX) throw new Error('too much has changed for one pause');
   }
+}
+
+/** Makes whole passes until one has read the tables of PostgreSQL after their last checkpoint. */
+function readTables(source: Source): void {
+  for (let pass = 0; pass < TABLE_PASSES_MAX; pass++) {
+    const checkpoints = readCheckpoints(source.root, dataDirectoriesAmong(source.sender.paths));
+    if (isDeepStrictEqual(checkpoints, source.checkpoints)) return;
+    source.checkpoints = checkpoints;
+    source.sender.pass(false);
+  }
+}
+
+function tablesOf({ checkpoints }: Source): ((path: string) => boolean) | undefined {
+  return checkpoints.size === 0 ? undefined : (path) => isTableFile(path, checkpoints);
 }
 
 /** The ledger of files that no sender remembers. With it, a sender sends only what differs. */
