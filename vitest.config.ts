@@ -23,6 +23,7 @@ export default defineConfig({
           setupFiles: ['test/support/runner/property-seed.ts', 'test/support/runner/equal-bytes.ts'],
           // Simulations take long where other programs are busy.
           testTimeout: 180_000,
+          hookTimeout: 180_000,
           // Modules have no state of their own, and loading them for each file takes longer than most tests.
           isolate: false,
           maxWorkers: 2,

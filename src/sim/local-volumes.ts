@@ -4,7 +4,6 @@ import type {
   Measurement,
   MountedFiles,
   OpenVolume,
-  PassReport,
   Stamp,
   VolumeStamps,
 } from '../agent/exec/index.js';
@@ -245,58 +244,14 @@ export class SimVolumes implements LocalVolumes {
     const { files, mounts } = this.ensure(name);
     const usersNow = () => [this.#usersOf(name).find(({ isRunning }) => isRunning), mounts.length] as const;
     let [running, mountsBefore] = usersNow();
-    const sent: string[] = [];
     let written: readonly string[] = [];
     return {
       read: () => this.#read(name, [...files], written, signal),
       write: async (archive) => void (written = await this.#write(files, archive, signal)),
-      sendChanges: () => this.#sendChanges(files, sent, signal),
-      receiveChanges: (changes) => this.#receiveChanges(name, files, changes, signal),
       forgetUsers: async () => void ([running, mountsBefore] = usersNow()),
       otherUser: async () => running?.name ?? mounts[mountsBefore],
       [Symbol.asyncDispose]: async () => undefined,
     };
-  }
-
-  /** A line has the position of a file and the file. The last line of a pass has only the number of files. */
-  async *#sendChanges(
-    files: readonly string[],
-    sent: string[],
-    signal: AbortSignal,
-  ): AsyncGenerator<Uint8Array | PassReport, void, undefined> {
-    const changed = [...files.entries()].filter(([at, file]) => file !== sent[at]);
-    const totalBytes = changed.length * FILE_BYTES;
-    sent.splice(0, Infinity, ...files);
-    await sleep(this.clock, CALL_MS, signal);
-    for (const [done, change] of changed.entries()) {
-      await sleep(this.clock, this.disk === 'slow' ? SLOW_FILE_MS : FILE_MS, signal);
-      yield new TextEncoder().encode(`${JSON.stringify(change)}\n`);
-      yield { bytes: (done + 1) * FILE_BYTES, totalBytes };
-    }
-    yield new TextEncoder().encode(`[${sent.length}]\n`);
-    yield { bytes: totalBytes, totalBytes, digest: JSON.stringify(sent) };
-  }
-
-  async *#receiveChanges(
-    name: string,
-    files: string[],
-    changes: AsyncIterable<Uint8Array>,
-    signal: AbortSignal,
-  ): AsyncGenerator<PassReport, void, undefined> {
-    for await (const data of changes) {
-      for (const line of new TextDecoder().decode(data).trimEnd().split('\n')) {
-        const [at, file] = JSON.parse(line) as [number, string?];
-        if (file === undefined) {
-          files.length = at;
-          await sleep(this.clock, FILE_MS, signal);
-          yield { bytes: 0, totalBytes: 0, digest: JSON.stringify(files) };
-          continue;
-        }
-        if (this.disk === 'faulty') throw missingFile(name, at);
-        files[at] = file;
-        await this.#afterWrite(signal);
-      }
-    }
   }
 
   async *#read(
@@ -306,12 +261,12 @@ export class SimVolumes implements LocalVolumes {
     signal: AbortSignal,
   ): AsyncGenerator<Uint8Array, string, undefined> {
     for (const file of files) {
-      await sleep(this.clock, this.disk === 'slow' ? SLOW_FILE_MS : FILE_MS, signal);
+      await this.readFile(signal);
       yield new TextEncoder().encode(`${file}\n`);
     }
     const missing = written.findIndex((file, at) => file !== files[at]);
     if (missing < 0) return JSON.stringify(files);
-    throw missingFile(name, missing);
+    throw new SwarmError(Code.DATA_LOSS, `the copy of ${name} differs from its source: file ${missing + 1} is missing`);
   }
 
   /** Returns the files of the archive. */
@@ -319,14 +274,20 @@ export class SimVolumes implements LocalVolumes {
     for await (const data of archive) {
       // Tunnels join pieces that wait together.
       files.push(...new TextDecoder().decode(data).trimEnd().split('\n'));
-      await this.#afterWrite(signal);
+      await this.afterWrite(signal);
     }
     const written = [...files];
     if (this.disk === 'faulty') files.shift();
     return written;
   }
 
-  async #afterWrite(signal: AbortSignal): Promise<void> {
+  /** Takes the time of reading one file, and returns its size. */
+  async readFile(signal: AbortSignal): Promise<number> {
+    await sleep(this.clock, this.disk === 'slow' ? SLOW_FILE_MS : FILE_MS, signal);
+    return FILE_BYTES;
+  }
+
+  async afterWrite(signal: AbortSignal): Promise<void> {
     if (this.disk === 'full') throw new SwarmError(Code.INTERNAL, 'no space left on device');
     while (this.disk === 'stuck') await sleep(this.clock, SLOW_FILE_MS, signal);
   }
@@ -341,8 +302,4 @@ export class SimVolumes implements LocalVolumes {
 function directoryOf({ device, labels }: SimVolume): string {
   const path = device ?? labels[DIRECTORY_LABEL] ?? '';
   return path.startsWith('/') ? path : '';
-}
-
-function missingFile(volume: string, at: number): SwarmError {
-  return new SwarmError(Code.DATA_LOSS, `the copy of ${volume} differs from its source: file ${at + 1} is missing`);
 }

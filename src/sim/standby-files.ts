@@ -1,14 +1,31 @@
-import type { HeldRound, LocalVolumes, Round, RoundCosts, RoundVolume, StandbyFiles } from '../agent/exec/index.js';
-import { refusal, sleep, type Clock } from '../base/index.js';
+import type {
+  HeldRound,
+  LocalVolumes,
+  MoveRound,
+  PassProgress,
+  Round,
+  RoundCosts,
+  RoundVolume,
+  StandbyFiles,
+} from '../agent/exec/index.js';
+import { Handoff, refusal, sleep, type Clock } from '../base/index.js';
 
 /** The time of each step, and of each changed file. */
 const STEP_MS = 100;
+
+/** From this size on, tunnels hold data back until a message is full, as they do in any real move. */
+const MOVE_BYTES_MIN = 64 * 1024;
 
 interface Host extends Pick<LocalVolumes, 'measure'> {
   readonly volumes: ReadonlyMap<string, { readonly files: string[] }>;
   readonly capacityBytes: number;
   readonly disk: string;
+  readFile(signal: AbortSignal): Promise<number>;
+  afterWrite(signal: AbortSignal): Promise<void>;
 }
+
+/** The files of all volumes of a round, or the end of a pass or of the round. */
+type Line = readonly (readonly string[])[] | 'flush' | 'commit';
 
 /** What a node remembers beside a volume. */
 interface Memory {
@@ -23,8 +40,8 @@ interface Memory {
 export class SimStandbys implements StandbyFiles {
   /** How long a pause would take, by volume. */
   readonly pauseMs = new Map<string, number>();
-  /** The rounds that this node has begun and sent, and how often it had to learn what a standby has. */
-  readonly counts = { begun: 0, sent: 0, learned: 0 };
+  /** The rounds that this node has begun and sent, how often it had to learn what a standby has, and the files that its moves have sent. */
+  readonly counts = { begun: 0, sent: 0, learned: 0, movedFiles: 0 };
   readonly #memories = new WeakMap<object, Memory>();
 
   constructor(
@@ -64,14 +81,47 @@ export class SimStandbys implements StandbyFiles {
       const { files, memory } = this.#open(name);
       const text = JSON.stringify(files);
       memory.ledgers = new Map([...memory.ledgers].filter(([id]) => id === base)).set(next.id, text);
-      return text;
+      return [...files];
     });
-    for (const line of [...instant, '"commit"']) {
-      await sleep(this.clock, STEP_MS, signal);
-      yield new TextEncoder().encode(`${line}\n`);
-    }
+    await sleep(this.clock, volumes.length * STEP_MS, signal);
+    yield encode(instant);
+    await sleep(this.clock, STEP_MS, signal);
+    yield encode('commit');
     this.counts.sent++;
     return { usedMs: 0, pausedMs, failure: '', slowVolume: '' };
+  }
+
+  async beginMove(
+    volumes: readonly RoundVolume[],
+    onProgress: (progress: PassProgress) => void,
+    signal: AbortSignal,
+  ): Promise<MoveRound> {
+    const changes = new Handoff<Uint8Array>();
+    const sent = volumes.map(
+      ({ name, base }) => JSON.parse(this.#open(name).memory.ledgers.get(base) ?? '[]') as string[],
+    );
+    let padding = MOVE_BYTES_MIN;
+    const pass = async (): Promise<void> => {
+      for (const [index, { name: volume }] of volumes.entries()) {
+        const files = [...this.#open(volume).files];
+        const count = files.filter((file, at) => file !== sent[index]?.[at]).length;
+        sent[index] = files;
+        onProgress({ volume, bytes: 0, totalBytes: 0 });
+        for (let done = 1; done <= count; done++) {
+          const size = await this.host.readFile(signal);
+          this.counts.movedFiles++;
+          onProgress({ volume, bytes: done * size, totalBytes: count * size });
+        }
+      }
+      await changes.put(encode(sent, padding));
+      padding = 0;
+    };
+    const endPass = async (isFinal: boolean): Promise<void> => {
+      await changes.put(encode(isFinal ? 'commit' : 'flush'));
+      await sleep(this.clock, 0, signal);
+      if (isFinal) changes.close();
+    };
+    return { changes, pass, endPass, [Symbol.asyncDispose]: async () => changes.close() };
   }
 
   async look(name: string, verifies: boolean, signal: AbortSignal): Promise<HeldRound | undefined> {
@@ -93,6 +143,11 @@ export class SimStandbys implements StandbyFiles {
     Object.assign(memory, { held: round && memory.held && { ...memory.held, round }, pending: undefined });
   }
 
+  async adopt(name: string, round: Round): Promise<void> {
+    const { files, memory } = this.#open(name);
+    memory.held = { round, files: JSON.stringify(files) };
+  }
+
   async *describe(name: string): AsyncGenerator<Uint8Array, void, undefined> {
     yield new TextEncoder().encode(JSON.stringify(this.#open(name).files));
   }
@@ -100,6 +155,7 @@ export class SimStandbys implements StandbyFiles {
   async receive(
     standbys: readonly RoundVolume[],
     changes: AsyncIterable<Uint8Array>,
+    onPass: (() => void) | undefined,
     signal: AbortSignal,
   ): Promise<void> {
     for (const { name, base } of standbys) {
@@ -107,12 +163,26 @@ export class SimStandbys implements StandbyFiles {
       if ((held?.error === undefined ? (held?.round.id ?? '') : '') !== base)
         throw refusal('the standby copy has changed');
     }
-    const lines = (await textOf(changes)).trimEnd().split('\n');
-    if (lines.at(-1) !== '"commit"') throw refusal('the source has ended the round early');
-    if (this.host.disk === 'full') throw refusal('no space left on device');
+    const instant = await this.#store(changes, onPass, signal);
     for (const [at, { name, next }] of standbys.entries())
-      this.#open(name).memory.pending = { round: next, files: JSON.parse(lines[at] ?? '') as string[] };
+      this.#open(name).memory.pending = { round: next, files: instant[at] ?? [] };
     for (const { name } of standbys) await this.look(name, false, signal);
+  }
+
+  async #store(changes: AsyncIterable<Uint8Array>, onPass: (() => void) | undefined, signal: AbortSignal) {
+    let instant: readonly (readonly string[])[] = [];
+    for await (const data of changes) {
+      // Tunnels join pieces that wait together.
+      for (const text of new TextDecoder().decode(data).trimEnd().split('\n')) {
+        const line = JSON.parse(text) as Line;
+        if (line === 'commit') return instant;
+        if (line === 'flush') onPass?.();
+        else instant = line;
+        if (this.host.disk === 'faulty') throw refusal('the copy differs from its source: a file is missing');
+        await this.host.afterWrite(signal);
+      }
+    }
+    throw refusal('the source has ended the round early');
   }
 
   #open(name: string): { readonly files: string[]; readonly memory: Memory } {
@@ -122,6 +192,10 @@ export class SimStandbys implements StandbyFiles {
     this.#memories.set(volume, memory);
     return { files: volume.files, memory };
   }
+}
+
+function encode(line: Line, bytesMin = 0): Uint8Array {
+  return new TextEncoder().encode(`${JSON.stringify(line).padEnd(bytesMin)}\n`);
 }
 
 async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {

@@ -17,10 +17,11 @@ const overwrite = (change: Partial<DataRecord>) =>
 /** Lets something happen when w2 begins to fill its copy. */
 function duringCopy(event: () => unknown): void {
   const volumes = volumesOn('w2');
-  const open = volumes.open.bind(volumes);
-  volumes.open = async (name, signal) => {
+  const afterWrite = volumes.afterWrite.bind(volumes);
+  volumes.afterWrite = async (signal) => {
+    volumes.afterWrite = afterWrite;
     await event();
-    return open(name, signal);
+    return afterWrite(signal);
   };
 }
 

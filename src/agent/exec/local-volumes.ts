@@ -37,7 +37,7 @@ export interface LocalVolumes {
   /** Fails if it runs. */
   removeContainer(name: string, signal: AbortSignal): Promise<void>;
   /**
-   * Gives `to` the files of `from`, and the owner and mode of its root, and resolves when that is on the disk. Within one
+   * Gives `to` the files of `from`, and the metadata of its root, and resolves when that is on the disk. Within one
    * file system the files are renamed, and otherwise copied. After a crash, a repetition brings the rest. Returns
    * whether `to` has any files.
    */
@@ -73,7 +73,7 @@ export interface Measurement {
   readonly freeBytes?: number;
   readonly freeInodes?: number;
   readonly remapsUsers: boolean;
-  /** Whether `sendChanges` and `receiveChanges` work. */
+  /** Whether the volume can take part in the round of a move. */
   readonly canCopyLive: boolean;
 }
 
@@ -88,23 +88,8 @@ export interface OpenVolume extends AsyncDisposable {
   read(): AsyncGenerator<Uint8Array, string, undefined>;
   /** Resolves when the files are on the disk. */
   write(archive: AsyncIterable<Uint8Array>): Promise<void>;
-  /**
-   * One pass of a copy: yields what has changed since the last pass, or everything in the first. Containers may write
-   * during all passes but the final one, after which the copy is exact.
-   */
-  sendChanges(isFinal: boolean): AsyncIterable<Uint8Array | PassReport>;
-  /** Applies the changes of all passes to an empty volume. Reads them back, and throws at the first difference. */
-  receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncIterable<PassReport>;
   /** Makes `otherUser` ignore the containers that have stopped by now. */
   forgetUsers(): Promise<void>;
   /** A container that has had the volume mounted at any time since it was opened. */
   otherUser(): Promise<string | undefined>;
-}
-
-export interface PassReport {
-  /** How much of the changed files the sender has read. */
-  readonly bytes: number;
-  readonly totalBytes: number;
-  /** Ends a pass, which the receiver then has on its disk. After the final pass, both sides have the same digest. */
-  readonly digest?: string;
 }

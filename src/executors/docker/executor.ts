@@ -98,7 +98,7 @@ export class DockerExecutor implements Executor {
     this.#engine = new Engine(client, runtimeDir, options.runtimeDir !== undefined, deps.clock, deps.log);
     this.#grants = new Grants(options.allowed, deps);
     this.images = new EngineImages(this.#engine);
-    this.localVolumes = new EngineVolumes(this.#engine, options.stateDir, options.copyProgram);
+    this.localVolumes = new EngineVolumes(this.#engine, options.stateDir);
     this.composeProjects = new EngineProjects(this.#engine, this.localVolumes);
     const asides = new TaskAsides(this.#engine, this.localVolumes, options.stateDir);
     this.containerFiles = new EngineContainerFiles(this.#engine, asides);

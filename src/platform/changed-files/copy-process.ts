@@ -3,19 +3,31 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { Code, orAborted, refusal, SwarmError } from '../../base/index.js';
 import { OWN_NODE } from '../network/tools.js';
 import { withUsualPriority } from '../system/priority.js';
-import type { CopyCalls, CopyResponse } from './protocol.js';
+import type { CopyCalls, CopyMessage, CopyResponse } from './protocol.js';
+import type { RoundNotice } from './rounds/protocol.js';
 
-/** The process that copies the changing files of one volume. It ends when it is disposed, or swarmd ends. */
+/** By default, V8 lets the garbage of a scan grow to 100 MB. */
+const NODE_FLAGS = ['--max-semi-space-size=4'];
+
+/** The process that copies the files of volumes. It ends when it is disposed, or swarmd ends. */
 export class CopyProcess implements Disposable, AsyncDisposable {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (response: CopyResponse) => void>();
   readonly #ended: Promise<undefined>;
 
-  constructor(program: string) {
+  constructor(program: string, onNotice?: (notice: RoundNotice) => void) {
     this.#child = withUsualPriority(() =>
-      spawn(OWN_NODE, [program], { cwd: '/', env: {}, stdio: ['pipe', 'pipe', 'ignore', 'ipc'], detached: true }),
+      spawn(OWN_NODE, [...NODE_FLAGS, program], {
+        cwd: '/',
+        env: {},
+        stdio: ['pipe', 'pipe', 'ignore', 'ipc'],
+        detached: true,
+      }),
     );
-    this.#child.on('message', (response: CopyResponse) => this.#waiting.get(response.id)?.(response));
+    this.#child.on('message', (message: CopyMessage) => {
+      if ('notice' in message) onNotice?.(message.notice);
+      else this.#waiting.get(message.id)?.(message);
+    });
     // The answer to the call says why the process has stopped reading.
     this.#child.stdin?.on('error', () => undefined);
     this.#ended = new Promise((resolve) => {
@@ -32,7 +44,8 @@ export class CopyProcess implements Disposable, AsyncDisposable {
     const answered = new Promise<CopyResponse>((resolve) => this.#waiting.set(id, resolve));
     if (this.#child.connected) this.#child.send({ id, method, argument });
     const response = await orAborted(Promise.race([answered, this.#ended]), signal);
-    if (response === undefined) throw new SwarmError(Code.ABORTED, 'the process that copies the files has ended');
+    if (response === undefined)
+      throw new SwarmError(Code.ABORTED, "the process that copies the files has ended: check the node's free memory");
     if (response.error !== undefined) throw refusal(response.error);
     return response.result as ReturnType<CopyCalls[Method]>;
   }

@@ -5,7 +5,7 @@ import { errorText } from '../../base/index.js';
 import { DockerClient } from '../docker-client/index.js';
 import { thaw } from '../system/freezer.js';
 import { ChangedFiles } from './changed-files.js';
-import type { CopyCalls, CopyRequest, CopyResponse } from './protocol.js';
+import type { CopyCalls, CopyMessage, CopyRequest, CopyResponse } from './protocol.js';
 import { roundCalls } from './rounds/round-calls.js';
 
 /** The engine may carry out a request to pause after swarmd has ended, so the request to resume is repeated. */
@@ -33,7 +33,7 @@ export function serveCopies(): void {
     client.close();
   };
   const calls: CopyCalls = {
-    ...roundCalls(),
+    ...roundCalls((notice) => tell({ notice })),
     start: (options) => (files = new ChangedFiles(options)).rootInode,
     update: (pause) => files.update(pause),
     listUnchanged: (name) => files.listUnchanged(name),
@@ -55,9 +55,13 @@ export function serveCopies(): void {
     for (const delayMs of guarded === undefined ? [] : RESUME_DELAYS_MS) await delay(delayMs).then(resume);
     process.exit();
   };
-  // Without a callback, an answer to a swarmd that has ended would end this process too early.
-  process.on('message', (request: CopyRequest) => process.send?.(answer(request), () => undefined));
+  process.on('message', (request: CopyRequest) => tell(answer(request)));
   for (const event of ['disconnect', 'SIGTERM']) process.once(event, () => void end());
+}
+
+/** Without a callback, a message to a swarmd that has ended would end this process too early. */
+function tell(message: CopyMessage): void {
+  process.send?.(message, () => undefined);
 }
 
 function trySetPriority(nice: number): void {

@@ -9,8 +9,8 @@ import { SeededRandom } from '../../sim/random.js';
 import { ChangedFiles } from './changed-files.js';
 import { Descriptor } from './descriptors.js';
 import { isOnReliableFileSystem } from './holes.js';
-import { ChangeReceiver } from './moves/change-receiver.js';
-import { ChangeSender } from './moves/change-sender.js';
+import { ChangeReceiver } from './changes/change-receiver.js';
+import { ChangeSender } from './changes/change-sender.js';
 import { SystemCalls } from './system-calls.js';
 
 const PARENT = process.env['COPY_TEST_DIR'] ?? '/var/tmp';
@@ -30,7 +30,7 @@ function copiesAfter(script: string) {
   const [source, ignore] = [`${root}/source`, () => undefined];
   const files = new ChangedFiles({ source, scratch: `${root}/backup`, skippedSuffix: '.partial', limitMs: 3_000 });
   const unflushed = Object.assign(SystemCalls.load() as SystemCalls, { flushFileSystem: ignore });
-  const receiver = new ChangeReceiver(`${root}/moved`, { system: unflushed, progress: ignore, onEnd: ignore });
+  const receiver = new ChangeReceiver(`${root}/moved`, { system: unflushed, progress: ignore });
   const sender = new ChangeSender(source, {
     system,
     nowMs: Date.now,

@@ -1,6 +1,6 @@
 import { refusal } from '../../base/index.js';
 import type { Pause } from './pause.js';
-import type { RoundCalls } from './rounds/protocol.js';
+import type { RoundCalls, RoundNotice } from './rounds/protocol.js';
 
 export interface ChangedFilesOptions {
   readonly source: string;
@@ -48,6 +48,8 @@ export interface CopyResponse {
   readonly result?: unknown;
   readonly error?: string;
 }
+
+export type CopyMessage = CopyResponse | { readonly notice: RoundNotice };
 
 export function tooSlow(limitMs: number): Error {
   return refusal(`the changing files could not be copied within a pause of ${limitMs / 1_000} s`);

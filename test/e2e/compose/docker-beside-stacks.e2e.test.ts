@@ -142,7 +142,7 @@ requires(NEEDS)('habits from Compose, on a worker whose database has become a se
     const client = new DockerClient(`unix://${worker.dockerd.socketPath}`);
     const engine = new Engine(client, directory, false, new SystemClock(), SILENT_LOGGER);
     onTestFinished(() => engine.close());
-    const volumes = new EngineVolumes(engine, directory, undefined);
+    const volumes = new EngineVolumes(engine, directory);
     await worker.docker.ok(words(`create --name going -v going:/files ${IMAGE}`));
     const remove = () => volumes.removeContainer('going', NEVER).then(() => volumes.remove('going', NEVER));
     await Promise.all(Array.from({ length: 4 }, remove));

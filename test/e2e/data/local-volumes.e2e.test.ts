@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
-import { isStandbyName } from '../../../src/features/data/model/restore-volumes.js';
+import { standbyName } from '../../../src/features/data/model/restore-volumes.js';
 import { words, type DockerCli } from '../../support/engines/docker-cli.js';
 import { NO_FIREWALL, type Dockerd, type DockerdOptions } from '../../support/engines/dockerd.js';
 import { useLab } from '../../support/lab/lab.js';
@@ -35,7 +35,7 @@ services:
       labels: {com.swarmkit.data: stay}
       restart_policy: {delay: 0s}
 networks: {host: {external: true}}
-volumes: {pg: {}}
+volumes: {pg: {labels: {com.swarmkit.standby: "off"}}}
 `;
 
 const WRITE = `cd "$root"; mkdir base empty; head -c 20M /dev/urandom >base/table; ln base/table hard; mkfifo pipe
@@ -108,10 +108,11 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     swarmctl = lab.cli(`${REPOSITORY}/bin/swarmctl`, swarmd, { SWARM_SOCKET: swarmd.controlSocket });
   }
 
-  const rootOn = ({ dockerd }: EngineHost): string => `${dockerd.directory}/data/volumes/shop_pg/_data`;
+  const rootOn = ({ dockerd }: EngineHost, volume = 'shop_pg'): string =>
+    `${dockerd.directory}/data/volumes/${volume}/_data`;
+  const halfCopy = (): string => rootOn(w2, standbyName('shop_pg'));
   const filesOn = (host: EngineHost): Promise<string> => shell(LIST, { root: rootOn(host) });
-  const volumesOn = async (host: EngineHost) =>
-    (await lab.cli(cli, host.dockerd).lines(words('volume ls --quiet'))).filter((name) => !isStandbyName(name));
+  const volumesOn = (host: EngineHost) => lab.cli(cli, host.dockerd).lines(words('volume ls --quiet'));
   const deploy = () => docker.ok(words('stack deploy --resolve-image never -c - shop'), { stdin: STACK });
 
   async function restsOn({ name }: Host): Promise<void> {
@@ -139,7 +140,7 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
       command.start();
       await waitFor(
         'a half copy',
-        () => ['base/table', 'hard'].some((name) => existsSync(`${rootOn(w2)}/${name}`)),
+        () => ['base/table', 'hard'].some((name) => existsSync(`${halfCopy()}/${name}`)),
         WAIT_LIMIT,
       );
       await disturb(command);
@@ -275,9 +276,9 @@ requires({ root: true, dockerd: true, netns: true, cli: true })('a service that 
     await shell('cd "$root"; rm -r ddd*; touch -d @1600000000 .', { root });
   });
 
-  it('stays when the copy differs, and names the file', async () => {
-    const damage = () => shell('echo x >"$root/more"', { root: rootOn(w2) });
-    expect(await disturbedMove(damage)).toContain('differs from its source: "/more" should not be there');
+  it('stays when the copy differs', async () => {
+    const damage = () => shell('echo x >"$root/more"', { root: halfCopy() });
+    expect(await disturbedMove(damage)).toMatch(/differs from its source: it has \d+ entries/);
   });
 
   it('stays when the copy stalls', async () => {

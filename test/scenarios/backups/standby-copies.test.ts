@@ -339,3 +339,53 @@ describe('the default', () => {
     expect(swarm.rows('shop_pg')).toEqual(['row-0', 'row-1']);
   });
 });
+
+describe('a move', () => {
+  const movedFiles = (swarm: StandbySwarm) =>
+    [...swarm.cluster.machines.values()].reduce(
+      (sum, { executor }) => sum + executor.localVolumes.standbys.counts.movedFiles,
+      0,
+    );
+
+  it('leaves the old side as the standby, from which the stack can fail over at once', async () => {
+    const swarm = await copied();
+    const target = swarm.cluster.workers.find((one) => one !== swarm.home && one !== swarm.standbyMachine());
+    await swarm.succeed(`data move ${VOLUMES.join(' ')} --to ${target?.name}`);
+    await swarm.pass(0.3);
+    expect(swarm.holders()).toEqual([swarm.home.name]);
+    await swarm.lose(swarm.machineOf('shop_pg'));
+    await swarm.succeed(FAILOVER);
+    expect(VOLUMES.map((volume) => swarm.rows(volume, swarm.home))).toEqual(VOLUMES.map(() => ['row-0']));
+  });
+
+  it('keeps the old side as it is if the volume should have no standby', async () => {
+    const swarm = await copied();
+    await label(swarm, 'off');
+    await swarm.succeed(`data move shop_pg --to ${swarm.standbyMachine('shop_uploads')?.name}`);
+    expect(swarm.rows('shop_pg', swarm.home)).toEqual(['row-0']);
+  });
+
+  it('patches three servers in turn with one outage each, and without a full copy or a leftover', async () => {
+    const swarm = await copied();
+    for (const { name } of [...swarm.cluster.workers, swarm.home]) {
+      swarm.write();
+      await swarm.pass(1.5);
+      const before = { files: movedFiles(swarm), home: swarm.machineOf('shop_pg') };
+      const standby = swarm.standbyMachine();
+      const said = await swarm.said(`node drain ${name} --move-data --yes`);
+      expect(said).toContain(`swarmctl node activate ${name}`);
+      if (before.home.name === name) {
+        expect(VOLUMES.map((volume) => swarm.machineOf(volume))).toEqual(VOLUMES.map(() => standby));
+        expect(said.match(/moved to/g), said).toHaveLength(1);
+        expect(swarm.standbyMachine()).toBe(before.home);
+      }
+      expect(movedFiles(swarm)).toBe(before.files);
+      await swarm.succeed(`node activate ${name}`);
+    }
+    expect(swarm.rows('shop_pg')).toHaveLength(swarm.writtenMs.length);
+    const names = [...swarm.cluster.machines.values()].flatMap(({ executor }) => [
+      ...executor.localVolumes.volumes.keys(),
+    ]);
+    expect(names.sort()).toEqual(VOLUMES.flatMap((volume) => [volume, standbyName(volume)]));
+  });
+});

@@ -66,3 +66,23 @@ it.each(cases(['target', 'leader']))(
     expectOneInstant(swarm, (await swarm.succeed(FAILOVER)).out);
   },
 );
+
+/** The last pass, the renaming of the files and the switch take about two seconds. */
+it.each(cases(['source', 'target', 'leader']).map((one) => ({ ...one, delayMs: 2 * one.delayMs })))(
+  'a failover has all rows of a round if the $party crashes $delayMs ms after a move has stopped the tasks',
+  async ({ party, delayMs }) => {
+    const swarm = await StandbySwarm.begin({ seed: delayMs });
+    swarm.write();
+    await swarm.pass(1.5);
+    const machine = PARTIES[party](swarm);
+    const moving = swarm.begin(`data move ${VOLUMES.join(' ')} --to ${swarm.standbyMachine()?.name} --verbose`);
+    await swarm.until('the last pass', () => moving.terminal.err.includes('the last changes'));
+    await swarm.cluster.step(delayMs);
+    if (party !== 'source') await reboot(swarm, machine);
+    await swarm.pass(party === 'source' ? 0 : 1.5);
+    await swarm.lose(party === 'source' ? swarm.home : swarm.machineOf('shop_pg'));
+    await swarm.run(FAILOVER);
+    expect(VOLUMES.map((volume) => swarm.rows(volume))).toEqual(VOLUMES.map(() => ['row-0']));
+    expect(swarm.machineOf('shop_pg').life).toBeDefined();
+  },
+);

@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { compileFunction } from 'node:vm';
 import { brotliDecompressSync } from 'node:zlib';
 
-import { ExitError, TemporaryError } from '../../../src/agent/exec/index.js';
+import { ExitError, TemporaryError, type Executor, type LocalVolumes } from '../../../src/agent/exec/index.js';
 import { SwarmError } from '../../../src/base/index.js';
 import type * as ManagerCode from '../../../src/node/manager-code.js';
 import type { Program } from '../../../src/sim/machine.js';
@@ -24,7 +24,29 @@ export function earlierProgram(): Program {
   const recorded = {} as Recorded;
   compileFunction(code, ['exports', 'require'], { filename: file })(recorded, createRequire(import.meta.url));
   for (const name of ['SwarmError', 'ExitError', 'TemporaryError'] as const) unite(recorded[name], ERRORS[name]);
-  return (options, deps) => new recorded.Node(options, { ...deps, loadManager: async () => recorded.managerCode });
+  const loadManager = async () => recorded.managerCode;
+  return (options, deps) => new recorded.Node(options, { ...deps, executor: withArchives(deps.executor), loadManager });
+}
+
+/** That release has a copy process of its own, which is not simulated. So its moves copy archives. */
+function withArchives(executor: Executor): Executor {
+  const volumes = executor.localVolumes;
+  if (volumes === undefined) return executor;
+  const measure: LocalVolumes['measure'] = async (name, signal) => ({
+    ...(await volumes.measure(name, signal)),
+    canCopyLive: false,
+  });
+  return overriding(executor, { localVolumes: overriding(volumes, { measure }) });
+}
+
+/** Unlike a copy, the result shares the object's state and private fields. */
+function overriding<T extends object>(object: T, own: Partial<T>): T {
+  return new Proxy(object, {
+    get(target, key) {
+      const value: unknown = Reflect.get(key in own ? own : target, key);
+      return typeof value === 'function' ? (value.bind(target) as unknown) : value;
+    },
+  });
 }
 
 /** Makes `instanceof` true for errors of either class. */

@@ -51,7 +51,7 @@ function begin(change: object = {}) {
     callIfPresent: async (request: EngineRequest) => void deletions.push(request),
   };
   const addContainer = (State: string, Labels = {}) => containers.push({ Id: 'id', Names: ['/db'], State, Labels });
-  const volumes = new EngineVolumes(engine as unknown as Engine, root, undefined);
+  const volumes = new EngineVolumes(engine as unknown as Engine, root);
   return { root, engine, events, containers, deletions, addContainer, volumes };
 }
 

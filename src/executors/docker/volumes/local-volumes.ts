@@ -20,8 +20,6 @@ import {
 } from '../../../base/index.js';
 import { DATA_MOVE_LABEL, DIRECTORY_LABEL, stampFields, volumeStorage } from '../../../features/data/model/index.js';
 import { PRUNE_LABEL } from '../../../features/disks/model/index.js';
-import { MoveProcess } from '../../../platform/changed-files/moves/move-process.js';
-import type { Role } from '../../../platform/changed-files/moves/protocol.js';
 import { jsonMessages, type ContainerInspect, type EngineEvent } from '../../../platform/docker-client/index.js';
 import { loadKoffi } from '../../../platform/system/koffi.js';
 import { measureDisk } from '../../../platform/system/machine-usage.js';
@@ -87,7 +85,6 @@ export class EngineVolumes implements LocalVolumes {
   constructor(
     private readonly engine: Engine,
     private readonly stateDir: string,
-    private readonly copyProgram: string | undefined,
   ) {
     this.stamps = new EngineStamps(engine, async (name, signal) =>
       (await this.#containersOf(name, signal)).map(userOf),
@@ -242,15 +239,9 @@ export class EngineVolumes implements LocalVolumes {
     const archives = new CheckedArchives({ name, root, listPath: `${this.stateDir}/move-${id}` });
     const life = new LinkedController(outer);
     const { signal } = life;
-    let copier: MoveProcess | undefined;
-    const copierAs = (role: Role): MoveProcess => {
-      if (root === undefined || this.copyProgram === undefined) throw unreachable(name);
-      return (copier ??= new MoveProcess({ program: this.copyProgram, role, volume: name, directory: root }, signal));
-    };
     const close = async (): Promise<void> => {
       life.abort(canceled('the volume'));
       life[Symbol.dispose]();
-      await copier?.[Symbol.asyncDispose]();
       await archives.close();
       await within(clock, CLOSE_MS, NEVER, (limited) => this.removeContainer(id, limited)).catch((error: unknown) =>
         log.warn({ volume: name, error: errorText(error) }, 'cannot remove the container of a move'),
@@ -260,8 +251,6 @@ export class EngineVolumes implements LocalVolumes {
     try {
       return {
         ...(await this.#watch(name, id, signal)),
-        sendChanges: (isFinal) => copierAs('send').sendChanges(isFinal),
-        receiveChanges: (changes) => copierAs('receive').receiveChanges(changes),
         read: () => archives.read(client.stream({ method: 'GET', path, query: { path: MOUNT_POINT } }, signal), signal),
         write: async (archive) => {
           await archives.write(archive, (body) =>
@@ -317,7 +306,7 @@ export class EngineVolumes implements LocalVolumes {
 
   /** The files of a rootless engine have other owners on the disk than in its containers. */
   async #canCopyLive(signal: AbortSignal): Promise<boolean> {
-    if (this.copyProgram === undefined || process.getuid?.() !== 0 || loadKoffi() === undefined) return false;
+    if (this.standbys === undefined || process.getuid?.() !== 0 || loadKoffi() === undefined) return false;
     if (hasSecurityOption(await this.engine.info(signal), 'rootless')) return false;
     const directory = await this.engine.localPath(`${this.engine.dataDir}/volumes`);
     return (

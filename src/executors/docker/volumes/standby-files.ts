@@ -1,8 +1,16 @@
 import { access, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-import type { HeldRound, Round, RoundCosts, RoundVolume, StandbyFiles } from '../../../agent/exec/index.js';
-import { errorText, refusal, toSwarmError } from '../../../base/index.js';
+import type {
+  HeldRound,
+  MoveRound,
+  PassProgress,
+  Round,
+  RoundCosts,
+  RoundVolume,
+  StandbyFiles,
+} from '../../../agent/exec/index.js';
+import { errorText, refusal, toSwarmError, WakeUp } from '../../../base/index.js';
 import { CopyProcess } from '../../../platform/changed-files/copy-process.js';
 import { tooSlow } from '../../../platform/changed-files/protocol.js';
 import type { PassCost, RoundPlace } from '../../../platform/changed-files/rounds/protocol.js';
@@ -102,6 +110,23 @@ export class EngineStandbys implements StandbyFiles {
     return costs;
   }
 
+  async beginMove(
+    volumes: readonly RoundVolume[],
+    onProgress: (progress: PassProgress) => void,
+    signal: AbortSignal,
+  ): Promise<MoveRound> {
+    const places = await this.#withPlaces(volumes, signal);
+    await using opening = new AsyncDisposableStack();
+    const copier = opening.use(
+      new CopyProcess(this.program, (notice) => {
+        if (notice !== 'flushed') onProgress({ ...notice, volume: volumes[notice.index]?.name ?? '' });
+      }),
+    );
+    await copier.call('beginRound', places, signal);
+    opening.move();
+    return new ProcessRound(copier, signal);
+  }
+
   async look(name: string, verifies: boolean, signal: AbortSignal): Promise<HeldRound | undefined> {
     const place = await this.#placeOf(name, signal);
     const { round, pending } = await stateAt(place);
@@ -123,6 +148,12 @@ export class EngineStandbys implements StandbyFiles {
     await this.#disk.writeFileAtomic(statePath(place.beside), Buffer.from(JSON.stringify(state)), 0o600);
   }
 
+  async adopt(name: string, round: Round, signal: AbortSignal): Promise<void> {
+    const place = await this.#placeOf(name, signal);
+    await using copier = new CopyProcess(this.program);
+    await copier.call('adopt', { ...place, round }, signal);
+  }
+
   async *describe(name: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
     const { root } = await this.#placeOf(name, signal);
     await using copier = new CopyProcess(this.program);
@@ -135,13 +166,14 @@ export class EngineStandbys implements StandbyFiles {
   async receive(
     standbys: readonly RoundVolume[],
     changes: AsyncIterable<Uint8Array>,
+    onPass: (() => void) | undefined,
     signal: AbortSignal,
   ): Promise<void> {
     const places = (await this.#withPlaces(standbys, signal)).map(({ next, ...place }) => ({ ...place, round: next }));
-    await using copier = new CopyProcess(this.program);
+    await using copier = new CopyProcess(this.program, onPass);
     // A broken input makes the call fail, which removes its journals.
     copier.feed(changes).catch(() => undefined);
-    await copier.call('receive', places, signal);
+    await copier.call('receive', { volumes: places, isMove: onPass !== undefined }, signal);
   }
 
   /** Sends changes until the receiver has one instant. It pauses only if the last pass promises that this will do. */
@@ -196,6 +228,38 @@ export class EngineStandbys implements StandbyFiles {
     const beside = volume && (await this.engine.localPath(dirname(volume.Mountpoint)));
     if (root === undefined || beside === undefined) throw refusal(`swarmd cannot reach the files of volume ${name}`);
     return { root, beside };
+  }
+}
+
+class ProcessRound implements MoveRound {
+  readonly changes = this.#read();
+  readonly #hasRead = new WakeUp();
+  #readBytes = 0;
+
+  constructor(
+    private readonly copier: CopyProcess,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  pass(isFinal: boolean): Promise<void> {
+    return this.copier.call('movePass', isFinal, this.signal);
+  }
+
+  async endPass(isFinal: boolean): Promise<void> {
+    const writtenBytes = await this.copier.call('endMovePass', isFinal, this.signal);
+    while (this.#readBytes < writtenBytes) await this.#hasRead.wait(this.signal);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.copier[Symbol.asyncDispose]();
+  }
+
+  async *#read(): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const data of this.copier.output()) {
+      yield data;
+      this.#readBytes += data.length;
+      this.#hasRead.notify();
+    }
   }
 }
 

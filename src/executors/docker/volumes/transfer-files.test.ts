@@ -36,6 +36,12 @@ it("moves hidden files and the directory's mode, and tells of them also in a rep
   expect([rowsIn(to), fs.statSync(to).mode & 0o777, await hasFiles(from)]).toEqual(['current', 0o700, false]);
 });
 
+it("keeps the directory's time, although its entries leave", async () => {
+  fs.utimesSync(from, 5, 5);
+  await transferFiles(from, to, NEVER);
+  expect(fs.statSync(to).mtimeMs).toBe(5_000);
+});
+
 it('copies to another disk, without writing through a link there', async () => {
   fs.writeFileSync(`${to}/other`, 'mine');
   fs.symlinkSync('other', `${to}/.rows`);

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { chmod, chown, readdir, rename, rm, stat } from 'node:fs/promises';
+import { readdir, rename, rm, stat, utimes } from 'node:fs/promises';
 import { promisify } from 'node:util';
 
 import { refusal } from '../../../base/index.js';
@@ -10,6 +10,7 @@ const run = promisify(execFile);
 /** Moves the content of one directory into another, as `LocalVolumes.transfer` describes. No container may use them. */
 export async function transferFiles(from: string, to: string, signal: AbortSignal): Promise<boolean> {
   await checkNoInnerMounts(from);
+  const { atime, mtime } = await stat(from);
   try {
     for (const name of await namesIn(from)) {
       signal.throwIfAborted();
@@ -17,11 +18,10 @@ export async function transferFiles(from: string, to: string, signal: AbortSigna
     }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
-    await run('cp', ['-a', '--remove-destination', `${from}/.`, to], { signal });
   }
-  const { uid, gid, mode } = await stat(from);
-  await chown(to, uid, gid);
-  await chmod(to, mode);
+  // This brings what could not be renamed, and the owner, mode and extended attributes of the directory itself.
+  await run('cp', ['-a', '--remove-destination', `${from}/.`, to], { signal });
+  await utimes(to, atime, mtime);
   await run('sync', ['-f', to, from], { signal });
   return hasFiles(to);
 }

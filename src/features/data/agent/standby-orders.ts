@@ -1,6 +1,6 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
-import type { LocalVolumes, RoundVolume, StandbyFiles } from '../../../agent/exec/index.js';
+import type { RoundVolume } from '../../../agent/exec/index.js';
 import {
   StandbyOrder_Step,
   type StandbyOrder,
@@ -8,28 +8,30 @@ import {
   type StandbyReportSchema,
 } from '../../../api/index.js';
 import { invalid, refusal, type Clock } from '../../../base/index.js';
+import { inputData } from '../../../rpc/index.js';
 import { isAsideName, isVolumeName, oldCopyLabels, STANDBY_OF_LABEL, standbyName } from '../model/index.js';
+import { becomeStandby, sendMove, type SourceContext } from './move-round.js';
 import { removeUnused } from './volume-swap.js';
 
-const { LOOK, VERIFY, CONFIRM, DESCRIBE, LEARN, CHECK, SEND, RECEIVE, RETIRE } = StandbyOrder_Step;
+const { LOOK, VERIFY, CONFIRM, DESCRIBE, LEARN, CHECK, SEND, RECEIVE, RETIRE, MOVE_OUT, MOVE_IN, STAND_BY } =
+  StandbyOrder_Step;
 
 /** The ids of rounds become parts of file names. */
 const ROUND_ID = /^\w{0,64}$/;
 
 type Report = MessageInitShape<typeof StandbyReportSchema>;
 
-interface OrderContext {
-  readonly volumes: LocalVolumes;
-  readonly files: StandbyFiles;
+interface OrderContext extends SourceContext {
   readonly clock: Clock;
-  readonly input: AsyncIterable<Uint8Array>;
-  readonly send: (data: Uint8Array) => Promise<void>;
-  readonly signal: AbortSignal;
 }
 
 /** The names under which the order waits for its turn. A source stays free for other requests, since a round only reads it. */
 export function turnsOfOrder({ step, volumes }: StandbyOrder): readonly string[] {
-  return volumes.map(({ name }) => ([LEARN, CHECK, SEND].includes(step) ? `rounds of ${name}` : standbyName(name)));
+  return volumes.flatMap(({ name }) => {
+    const [ofSource, ofTarget] = [`rounds of ${name}`, standbyName(name)];
+    if (step === MOVE_OUT || step === STAND_BY) return [name, ofSource, ofTarget];
+    return [LEARN, CHECK, SEND].includes(step) ? ofSource : ofTarget;
+  });
 }
 
 /** Does one step of a round, as the source or as the target. `standby_copies.proto` describes the steps. */
@@ -49,15 +51,23 @@ export async function serveStandbyOrder(order: StandbyOrder, context: OrderConte
       for (const { name } of standbys) await describe(name, order.stack, context);
       return {};
     case LEARN:
-      for (const source of sources) await files.learn(source, input, signal);
+      for (const source of sources) await files.learn(source, inputData(input), signal);
       return {};
     case CHECK:
       return check(order, context);
     case SEND:
       return sendRound(order, context);
     case RECEIVE:
+    case MOVE_IN:
       for (const { name } of standbys) await checkUnused(name, context);
-      await files.receive(standbys, input, signal);
+      await files.receive(standbys, inputData(input), order.step === MOVE_IN ? context.onPass : undefined, signal);
+      return {};
+    case MOVE_OUT:
+      await checkSources(order, context);
+      await sendMove(sources, context);
+      return {};
+    case STAND_BY:
+      for (const source of sources) await becomeStandby(source, order.stack, context);
       return {};
     case RETIRE:
       for (const { name } of standbys) await retire(name, order, context);

@@ -1,13 +1,6 @@
 import type { MessageInitShape } from '@bufbuild/protobuf';
 
-import type {
-  Executor,
-  FetchWatcher,
-  LocalVolumes,
-  Measurement,
-  OpenVolume,
-  PassReport,
-} from '../../../agent/exec/index.js';
+import type { Executor, FetchWatcher, LocalVolumes, Measurement, PassProgress } from '../../../agent/exec/index.js';
 import {
   CopyCause,
   pullFailure,
@@ -20,10 +13,10 @@ import {
 import { canceled, Code, Handoff, invalid, refusal, SwarmError } from '../../../base/index.js';
 import { inputData, type SentPart, type TunnelPart } from '../../../rpc/index.js';
 import type { TunnelHandler } from '../../tunnels/agent/tunnels.js';
-import { isVolumeName, stampedDeparture } from '../model/index.js';
+import { isVolumeName, stampedDeparture, standbyName } from '../model/index.js';
 import { fingerprintAtRest, otherWritesTo } from './other-writes.js';
 import { serveStandbyOrder, turnsOfOrder } from './standby-orders.js';
-import { checkAlone, IncomingVolume, readVolume, type Progress } from './volume-copy.js';
+import { checkAlone, IncomingVolume, openSource, readVolume, type Progress } from './volume-copy.js';
 import type { VolumeInspector } from './volume-inspector.js';
 import { removeLabel } from './volume-labels.js';
 import { discardScratch, removeUnused, swapFiles } from './volume-swap.js';
@@ -105,6 +98,7 @@ export function volumeAccess(
 /** The volumes on which no other request may work meanwhile. */
 function turnsOf({ volume, action }: VolumeAccess): readonly string[] {
   if (action.case === 'standby') return turnsOfOrder(action.value);
+  if (['settle', 'reserve', 'takeStandby'].includes(action.case ?? '')) return [volume, standbyName(volume)];
   return action.case === 'swap' ? [volume, action.value.incoming] : [volume];
 }
 
@@ -128,13 +122,10 @@ async function serve({ volume, action, image }: VolumeAccess, context: RequestCo
       return sendVolume(volume, context).then(() => void context.sent.add(volume));
     case 'receive':
       return report(context, { digest: await incoming.receive(action.value, inputData(input)) });
-    case 'sendChanges':
-      return sendChanges(volume, context).then(() => void context.sent.add(volume));
-    case 'receiveChanges':
-      await incoming.prepare(action.value);
-      await report(context, { exists: true });
-      for await (const pass of incoming.receiveChanges(inputData(input))) await reportPass(context, pass);
-      return;
+    case 'reserve':
+      return incoming.reserve(action.value);
+    case 'takeStandby':
+      return incoming.takeStandby(action.value);
     case 'swap':
       return report(context, { exists: await swapFiles(volume, action.value, volumes, signal) });
     case 'discard':
@@ -186,14 +177,18 @@ async function stamp(name: string, { movedTo, departure }: StampOrder, context: 
 }
 
 async function serveStandby(order: StandbyOrder, context: RequestContext): Promise<void> {
-  const { volumes, inspector, signal } = context;
+  const { volumes, inspector, input, sent, signal } = context;
   if (volumes.standbys === undefined) throw refusal('it lacks the program swarmd-copy');
-  const streams = {
-    input: inputData(context.input),
+  // The work that tells these goes on meanwhile, and learns by itself if the tunnel has ended.
+  const tell = (value: Report): void => void report(context, value).catch(() => undefined);
+  const output = {
     send: (value: Uint8Array) => context.send({ case: 'data', value }),
+    onProgress: ({ volume, bytes, totalBytes }: PassProgress) =>
+      tell({ step: volume, bytes: BigInt(bytes), totalBytes: BigInt(totalBytes) }),
+    onPass: () => tell({}),
   };
-  const parts = { volumes, files: volumes.standbys, clock: inspector.clock, signal };
-  await report(context, { standby: await serveStandbyOrder(order, { ...parts, ...streams }) });
+  const parts = { volumes, files: volumes.standbys, clock: inspector.clock, input, sent, signal };
+  await report(context, { standby: await serveStandbyOrder(order, { ...parts, ...output }) });
 }
 
 async function reportChanges(name: string, context: RequestContext): Promise<void> {
@@ -230,41 +225,8 @@ function reportOf({ volume, sizes, unreadable = '', remapsUsers, canCopyLive, ..
   };
 }
 
-async function openSource(name: string, context: RequestContext): Promise<OpenVolume> {
-  // Opening a missing volume would make the engine create an empty one.
-  if ((await context.volumes.inspect(name, context.signal))?.isPlain !== true) {
-    throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
-  }
-  return context.volumes.open(name, context.signal);
-}
-
-async function sendChanges(name: string, context: RequestContext): Promise<void> {
-  await using volume = await openSource(name, context);
-  for await (const part of context.input) {
-    if (part.case === 'endOfInput') return await checkAlone(volume, name);
-    if (part.case !== 'copyPass') continue;
-    const { isFinal } = part.value;
-    if (isFinal) await volume.forgetUsers();
-    for await (const item of volume.sendChanges(isFinal)) {
-      if (!isFinal && 'digest' in item) await checkStoppable(volume, name, context);
-      await ('bytes' in item ? reportPass(context, item) : context.send({ case: 'data', value: item }));
-    }
-  }
-  throw canceled('the input');
-}
-
-/**
- * Checks for problems that would fail the final pass of a copy, so that the move fails before its tasks are stopped.
- */
-async function checkStoppable(volume: OpenVolume, name: string, { volumes, signal }: RequestContext): Promise<void> {
-  // This throws if the engine was restarted.
-  await volume.otherUser();
-  const user = (await volumes.stamps.usersOf(name, signal)).find(({ isRunning, isTask }) => isRunning && !isTask);
-  if (user !== undefined) throw refusal(`container ${user.name} uses volume ${name}: stop it first`);
-}
-
 async function sendVolume(name: string, context: RequestContext): Promise<void> {
-  await using volume = await openSource(name, context);
+  await using volume = await openSource(name, context.volumes, context.signal);
   await checkAlone(volume, name);
   await report(context, { digest: await readVolume(volume, (value) => context.send({ case: 'data', value })) });
   await inputData(context.input).next();
@@ -300,10 +262,6 @@ function progressOf(context: RequestContext): Progress {
     last = { step, bytes };
     await report(context, { step, bytes: BigInt(bytes) });
   };
-}
-
-function reportPass(context: RequestContext, { bytes, totalBytes, digest = '' }: PassReport): Promise<void> {
-  return report(context, { bytes: BigInt(bytes), totalBytes: BigInt(totalBytes), digest });
 }
 
 function report({ send }: RequestContext, value: Report): Promise<void> {

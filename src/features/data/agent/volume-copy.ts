@@ -1,4 +1,4 @@
-import type { LocalVolume, LocalVolumes, OpenVolume, PassReport } from '../../../agent/exec/index.js';
+import type { LocalVolume, LocalVolumes, OpenVolume } from '../../../agent/exec/index.js';
 import type { VolumeCopy } from '../../../api/index.js';
 import { Code, refusal, SwarmError, type Clock } from '../../../base/index.js';
 import {
@@ -8,6 +8,8 @@ import {
   isAsideName,
   judgeDeletion,
   oldCopyLabels,
+  STANDBY_OF_LABEL,
+  standbyName,
 } from '../model/index.js';
 import { otherWritesTo } from './other-writes.js';
 
@@ -28,6 +30,7 @@ export type Progress = (step: string, bytes: number) => Promise<void>;
 export class IncomingVolume {
   readonly #mark: string;
   readonly #spare: string;
+  readonly #standby: string;
 
   constructor(
     private readonly name: string,
@@ -38,26 +41,43 @@ export class IncomingVolume {
   ) {
     this.#mark = `${name}.swarmkit-incomplete`;
     this.#spare = `${name}.swarmkit-replaced`;
+    this.#standby = standbyName(name);
   }
 
   /** Writes the archive into the volume. Returns the digest of the files as they are read back from there. */
   async receive(copy: VolumeCopy, archive: AsyncIterable<Uint8Array>): Promise<string> {
-    await this.prepare(copy);
+    await this.#prepare(copy);
     return this.#fill(this.name, archive);
   }
 
-  /** Applies the passes of a copy that is made while the tasks run, and reports on each pass. Call `prepare` first. */
-  async *receiveChanges(changes: AsyncIterable<Uint8Array>): AsyncGenerator<PassReport, void, undefined> {
-    await using target = await this.volumes.open(this.name, this.signal);
-    for await (const report of target.receiveChanges(changes)) {
-      if (report.digest !== undefined) await this.#checkTarget(target, this.name);
-      yield report;
+  /** Creates the empty volume, and the standby that gets the round of the move unless there is one. */
+  async reserve(copy: VolumeCopy): Promise<void> {
+    const { name, volumes, signal } = this;
+    await this.#prepare(copy);
+    const fingerprint = await volumes.fingerprint(name, signal);
+    await volumes.stamps.write(name, { id: `${copy.moveId}.empty`, movedTo: '', fingerprint }, signal);
+    if ((await volumes.inspect(this.#standby, signal)) === undefined)
+      await this.#create(this.#standby, { [STANDBY_OF_LABEL]: copy.stack }, copy.moveId);
+  }
+
+  /** Gives the reserved volume the files of the standby. The stamp says so first, since an undo must return them. */
+  async takeStandby(moveId: string): Promise<void> {
+    const { name, volumes, signal } = this;
+    const reserved = await volumes.inspect(name, signal);
+    const held = await volumes.standbys?.look(this.#standby, false, signal);
+    if (moveOf(reserved) !== moveId || held?.round.id !== moveId || held.error !== undefined)
+      throw refusal(`another program has removed the copy of ${name} during the move: try again`);
+    const [user] = reserved?.users ?? [];
+    if (user !== undefined || (await otherWritesTo(name, volumes, signal)) !== 'none') {
+      await this.#reserveOldCopy(user?.name ?? 'of another program');
+      throw usedDuringMove(user?.name ?? 'of another program', name);
     }
-    await this.#checkTarget(target, this.name);
+    await volumes.stamps.write(name, { id: moveId, movedTo: '' }, signal);
+    await volumes.transfer(this.#standby, name, signal);
   }
 
   /** Creates the empty volume for the copy, and saves any volume that it replaces, so that `settle` can undo both. */
-  async prepare(copy: VolumeCopy): Promise<void> {
+  async #prepare(copy: VolumeCopy): Promise<void> {
     const { moveId, labels, replace } = copy;
     const { name, volumes, signal } = this;
     const old = await volumes.inspect(name, signal);
@@ -79,6 +99,7 @@ export class IncomingVolume {
     if (moveId === undefined) return;
     const isKept = moveId === keptMoveId && moveOf(await volumes.inspect(this.name, signal)) === moveId;
     if (spare !== undefined) await this.#settleOldCopy(moveId, isKept);
+    await this.#settleStandby(moveId, isKept);
     if (!isKept) await this.#undo(moveId, mark !== undefined, spare);
     if (mark !== undefined) await this.#remove(this.#mark);
     if (spare !== undefined) await this.#remove(this.#spare);
@@ -118,6 +139,22 @@ export class IncomingVolume {
     // An earlier attempt to keep the move may have put some files into the old copy, so they go back to the spare.
     if (reachesFiles) await volumes.transfer(aside, this.#spare, signal);
     await this.#remove(aside);
+  }
+
+  /**
+   * Removes the standby that the move has made or emptied. If the move is undone, one from before gets its files back,
+   * because the source may have died.
+   */
+  async #settleStandby(moveId: string, isKept: boolean): Promise<void> {
+    const { name, volumes, signal } = this;
+    const standby = await volumes.inspect(this.#standby, signal);
+    const isTaken = (await volumes.stamps.read(name, signal)).stamp?.id === moveId;
+    if (standby === undefined) return;
+    if (moveOf(standby) === moveId || (isTaken && isKept)) return this.#remove(this.#standby);
+    if (!isTaken || (await volumes.inspect(name, signal))?.users.length !== 0) return;
+    // The rest comes first, because a transfer also brings the owner of the root.
+    await volumes.transfer(this.#standby, name, signal);
+    await volumes.transfer(name, this.#standby, signal);
   }
 
   /** Removes the partial copy, and recreates the volume with the files in the spare. */
@@ -250,6 +287,13 @@ export class IncomingVolume {
     let bytes = 0;
     return readVolume(volume, (data) => this.progress(`comparing ${name}`, (bytes += data.length)));
   }
+}
+
+export async function openSource(name: string, volumes: LocalVolumes, signal: AbortSignal): Promise<OpenVolume> {
+  // Opening a missing volume would make the engine create an empty one.
+  if ((await volumes.inspect(name, signal))?.isPlain !== true)
+    throw new SwarmError(Code.NOT_FOUND, `volume ${name} is gone`);
+  return volumes.open(name, signal);
 }
 
 /** Reads the volume as an archive, passes each chunk to `take`, and returns the archive's digest. */

@@ -23,6 +23,7 @@ import { isDeclared } from '../../../specs/job-kinds.js';
 import { isPreviewTask } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import {
+  dataRecord,
   dataRecords,
   earlierNodesOf,
   isMoving,
@@ -31,12 +32,13 @@ import {
   moveCommand,
   nodeTrouble,
   servicesOf,
+  standbyOf,
 } from '../model/index.js';
 import type { VolumeLocks } from './volume-locks.js';
 import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps, TrialScheduler } from './deps.js';
 import { checkImages } from './move-images.js';
-import { checkCopying, checkFreeSpace, measured, type CopyPair } from './readiness.js';
+import { checkCopying, checkFreeSpace, measured, measuredStandby, type CopyPair } from './readiness.js';
 import { nodesWithLeftovers } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { checkSourceAndTarget, checkReplacement, nodeName, planMove, whatMovesWith, withCompanions } from './rules.js';
@@ -76,8 +78,12 @@ export async function planDrain(
     groups.push(await Promise.all(remotes.map(async (from) => ({ from, source: await measured(from) }))));
   }
   const plan = new DrainPlan(request, await deps.trial(signal), deps, signal);
+  const units = store.view((tx) => Map.groupBy(groups, (group) => unitOf(tx, group)));
+  const others: (readonly Source[])[] = [];
+  for (const [unit, own] of units)
+    if (unit === undefined || !(await plan.addToStandby(own.flat()))) others.push(...own);
   // The largest volumes are placed first, because small ones still fit into the space that remains.
-  const largestFirst = groups.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)));
+  const largestFirst = others.sort((a, b) => Number((sizeOf(b) ?? 0n) - (sizeOf(a) ?? 0n)));
   for (const group of largestFirst) await plan.add(group);
   const movedServiceIds = store.view((tx) => {
     const moved = dataRecords(tx).flatMap((record) => (earlierNodesOf(record)[0] === nodeId ? record.volume : []));
@@ -98,8 +104,20 @@ class DrainPlan {
     private readonly signal: AbortSignal,
   ) {}
 
+  /** Moves a stack's volumes to their standby, with one outage and no full copy. Returns whether they fit there. */
+  async addToStandby(sources: readonly Source[]): Promise<boolean> {
+    const nodeId = this.deps.store.view((tx) => standbyNodeOf(tx, sources));
+    const move = await this.#choose(sources, (id) => id === nodeId);
+    if (move.nodeId !== '') this.moves.push(move);
+    return move.nodeId !== '';
+  }
+
   /** Chooses a node for volumes that move together, or notes why each node refuses them. */
   async add(sources: readonly Source[]): Promise<void> {
+    this.moves.push(await this.#choose(sources, () => true));
+  }
+
+  async #choose(sources: readonly Source[], isAllowed: (nodeId: string) => boolean): Promise<VolumeMove> {
     const { store } = this.deps;
     const volumes = sources.map(({ from }) => from.volume);
     const tied = store.view((tx) => servicesTiedTo(tx, volumes).filter(isDeclared));
@@ -111,17 +129,17 @@ class DrainPlan {
     );
     const move = { ...create(VolumeMoveSchema, { volumes, services }), sizeBytes: sizeOf(sources) };
     const refusals = new Set<string>();
-    for (const { nodeId, hostname } of store.view((tx) => this.#candidates(tx, tied.map(nameOf)))) {
+    const candidates = store.view((tx) => this.#candidates(tx, tied.map(nameOf)));
+    for (const { nodeId, hostname } of candidates.filter((node) => isAllowed(node.nodeId))) {
       try {
         const { replace } = await this.#reserve(sources, nodeId, hostname);
-        this.moves.push({ ...move, nodeId, hostname, replace });
-        return;
+        return { ...move, nodeId, hostname, replace };
       } catch (error) {
         if (this.signal.aborted || !(error instanceof SwarmError)) throw error;
         refusals.add(error.message);
       }
     }
-    this.moves.push({ ...move, refusals: [...refusals] });
+    return { ...move, refusals: [...refusals] };
   }
 
   /**
@@ -170,7 +188,8 @@ class DrainPlan {
     const pairs: CopyPair[] = [];
     for (const { from, source } of sources) {
       const to = new RemoteVolume(from.volume, nodeId, this.deps, this.signal);
-      const pair = { from, source, to, target: await measured(to) };
+      const [target, standby] = await Promise.all([measured(to), measuredStandby(to)]);
+      const pair = { from, source, to, target, standby };
       pairs.push(pair);
       checkSourceAndTarget(from.volume, { name: from.nodeName, state: source }, { name: hostname, state: pair.target });
       checkCopying(pair);
@@ -220,6 +239,17 @@ class DrainPlan {
       if (running.includes(task)) this.trial.change({ ...task, id: plannedId(task), nodeId, status });
     }
   }
+}
+
+/** The node that has a standby of one of the volumes. */
+function standbyNodeOf(tx: ReadTransaction, sources: readonly Source[]): string | undefined {
+  return sources.flatMap(({ from }) => standbyOf(dataRecord(tx, from.volume))?.nodeId ?? [])[0];
+}
+
+/** The same text for the volumes of a stack that have their standby on one node. Undefined without a standby. */
+function unitOf(tx: ReadTransaction, sources: readonly Source[]): string | undefined {
+  const nodeId = standbyNodeOf(tx, sources);
+  return nodeId && `${dataRecord(tx, sources[0]?.from.volume ?? '')?.stack} ${nodeId}`;
 }
 
 /** Whether the service mounts the volumes only in slots that scaling down has removed. */

@@ -12,6 +12,7 @@ import {
 } from '../../../api/index.js';
 import {
   Code,
+  errorText,
   HOUR_MS,
   newId,
   refusal,
@@ -40,6 +41,7 @@ import {
   withCompanions,
 } from './rules.js';
 import { StallWatch } from './stall-watch.js';
+import { makeOldSideStandby } from './standbys/old-side.js';
 import { evict, isDeclaredAs, liveTasksOf } from './users.js';
 
 /** The time between two checks of whether the tasks have stopped. It is short, because it adds to their downtime. */
@@ -65,7 +67,7 @@ export interface MoveResult {
 }
 
 /**
- * Runs one move, from the checks until the records of all its volumes name the target node. It only ever reads the
+ * Runs one move, from the checks until the records of all its volumes name the target node. Until then it only reads the
  * source volumes. If it fails, it leaves `copyingTo` or `movingTo` set in the records, as a leader that crashes would.
  * `DataKeeper` then finds those fields and cleans up.
  */
@@ -73,7 +75,8 @@ export class Move {
   readonly #id: string;
   readonly #beganMs: number;
   readonly #volumes: readonly string[];
-  readonly #liveCopies = new Map<CopyPair, LiveCopy>();
+  /** One for each source node. */
+  readonly #liveCopies: LiveCopy[] = [];
   /** What the target has under the names of the volumes. */
   #replaced: readonly KnownCopy[] = [];
   #stoppedAtMs: number | undefined;
@@ -102,7 +105,7 @@ export class Move {
     if (existing.length > 0) await this.#judgeReplaced(existing);
     const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
     const abandoned = rethrowWith(`The move is abandoned, and the data stay on ${sources}`);
-    await this.#copy(pairs).catch(abandoned);
+    const stoppedMs = await this.#copy(pairs).catch(abandoned);
     this.signal.throwIfAborted();
     const arriving = await this.#changeRecords(
       ({ movingTo }) => movingTo === this.request.nodeId,
@@ -127,7 +130,17 @@ export class Move {
       (record) => recordAfterSettling(record, record.nodeId),
     );
     this.deps.log.info({ volumes: this.#volumes, 'node.id': this.request.nodeId }, 'moved volumes');
+    for (const pair of pairs.filter(canCopyLive)) await this.#keepOldSide(pair, stoppedMs);
     return { stoppedAtMs: this.#stoppedAtMs, asides };
+  }
+
+  /** The move has succeeded even if this fails. The next round then fills a standby. */
+  async #keepOldSide(pair: CopyPair, stoppedMs: number): Promise<void> {
+    try {
+      await makeOldSideStandby(pair, { moveId: this.#id, stoppedMs }, this.deps, this.signal);
+    } catch (error) {
+      this.deps.log.warn({ volume: pair.from.volume, error: errorText(error) }, 'cannot make a left copy the standby');
+    }
   }
 
   /**
@@ -202,17 +215,21 @@ export class Move {
     return (await aside.ask({ case: 'inspect', value: true })).exists ? [aside.volume] : [];
   }
 
-  async #copy(pairs: readonly CopyPair[]): Promise<void> {
-    for (const pair of pairs.filter(canCopyLive))
-      this.#liveCopies.set(pair, new LiveCopy(pair, this.#copyRequestFor(pair)));
+  /** Returns a time before which the copy has all writes. */
+  async #copy(pairs: readonly CopyPair[]): Promise<number> {
+    const live = pairs.filter(canCopyLive).map((pair) => ({ ...pair, request: this.#copyRequestFor(pair) }));
+    for (const [first, ...others] of Map.groupBy(live, ({ from }) => from.nodeId).values())
+      if (first !== undefined) this.#liveCopies.push(new LiveCopy([first, ...others], this.deps, this.signal));
     try {
-      if (this.#liveCopies.size > 0) await this.#copyWhileRunning();
+      if (live.length > 0) await this.#copyWhileRunning();
       const stopBeganMs = this.deps.clock.monotonicMs();
       await this.#stopTasks();
       if (await this.#untilStopped(pairs)) this.#stoppedAtMs = stopBeganMs;
-      await this.#copyWhileStopped(pairs);
+      const stoppedMs = this.deps.clock.nowMs();
+      await this.#copyWhileStopped(pairs.filter((pair) => !canCopyLive(pair)));
+      return stoppedMs;
     } finally {
-      for (const copy of this.#liveCopies.values()) copy[Symbol.dispose]();
+      for (const copy of this.#liveCopies) copy[Symbol.dispose]();
     }
   }
 
@@ -240,7 +257,7 @@ export class Move {
   async #passWhileRunning(): Promise<number> {
     const startMs = this.deps.clock.monotonicMs();
     using watch = new StallWatch(Number(this.request.stallMs), this.deps, this.lifetime);
-    for (const copy of this.#liveCopies.values()) await copy.pass(false, watch);
+    for (const copy of this.#liveCopies) await copy.pass(false, watch);
     return this.deps.clock.monotonicMs() - startMs;
   }
 
@@ -287,9 +304,9 @@ export class Move {
   }
 
   /**
-   * Makes the final copy of each volume, and compares the digests of source and target. The tunnels to the sources stay
-   * open until the last volume is compared. Closing them makes the move fail if any container has used a source volume
-   * meanwhile, because the copy would lack its writes.
+   * Makes the final passes, and copies the other volumes as archives. The tunnels to the sources stay open until the
+   * last volume is copied. Closing them makes the move fail if any container has used a source volume meanwhile, because
+   * the copy would lack its writes.
    */
   async #copyWhileStopped(pairs: readonly CopyPair[]): Promise<void> {
     const sources = new Map<RemoteVolume, Tunnel>();
@@ -305,17 +322,17 @@ export class Move {
       return from.streamTo(source, { to, action: { case: 'receive', value }, step, totalBytes }, watch.reportProgress);
     };
     try {
+      for (const copy of this.#liveCopies) await copy.pass(true, watch);
       for (const pair of pairs) {
         const { from, to } = pair;
-        const liveCopy = this.#liveCopies.get(pair);
-        const [sent, readBack] = await (liveCopy?.pass(true, watch) ?? sendArchive(pair));
+        const [sent, readBack] = await sendArchive(pair);
         if (sent === '' || sent !== readBack) {
           throw new SwarmError(Code.DATA_LOSS, `the copy of ${from.volume} on ${to.nodeName} differs from the source`);
         }
       }
       await Promise.all([
         ...[...sources].map(([from, source]) => from.finish(source)),
-        ...[...this.#liveCopies.values()].map((copy) => copy.finish()),
+        ...this.#liveCopies.map((copy) => copy.finish()),
       ]);
     } finally {
       for (const source of sources.values()) source[Symbol.dispose]();

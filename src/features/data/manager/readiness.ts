@@ -1,5 +1,6 @@
 import type { MoveDataRequest, VolumeReport } from '../../../api/index.js';
 import { argv, commandLine, humanSize, refusal } from '../../../base/index.js';
+import { standbyName } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import { bringImages } from './move-images.js';
 import type { RemoteVolume, ReportProgress } from './remote-volume.js';
@@ -17,6 +18,8 @@ export interface CopyPair {
   readonly to: RemoteVolume;
   readonly source: VolumeReport;
   readonly target: VolumeReport;
+  /** What the target has of the volume in a standby. */
+  readonly standby?: VolumeReport;
 }
 
 /**
@@ -32,8 +35,8 @@ export async function checkReadiness(
   const pairs: CopyPair[] = [];
   for (const { from, to } of found) {
     deps.reportProgress(`checking ${from.volume} on ${from.nodeName} and ${to.nodeName}`);
-    const [source, target] = await Promise.all([measured(from), measured(to)]);
-    pairs.push({ from, to, source, target });
+    const [source, target, standby] = await Promise.all([measured(from), measured(to), measuredStandby(to)]);
+    pairs.push({ from, to, source, target, standby });
     checkCopying({ from, to, source, target });
   }
   for (const warning of new Set(pairs.flatMap(warningsAbout))) deps.reportWarning(warning);
@@ -48,11 +51,11 @@ export async function checkReadiness(
 
 /** Whether both nodes can copy the volume while its tasks run. */
 export function canCopyLive({ source, target }: CopyPair): boolean {
-  return source.canCopyLive === true && target.canCopyLive === true;
+  return source.canCopyLive && target.canCopyLive;
 }
 
 function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readonly string[] {
-  if (report.canCopyLive === true) return [];
+  if (report.canCopyLive) return [];
   const reason = `swarmd on ${nodeName} has no direct access to the files of its volumes`;
   return [`${reason}, so the tasks are stopped for the whole copy`];
 }
@@ -60,6 +63,10 @@ function outageWarning({ nodeName }: RemoteVolume, report: VolumeReport): readon
 /** Asks the node for the volume's state and size, and for the free disk space. */
 export function measured(remote: RemoteVolume): Promise<VolumeReport> {
   return remote.ask({ case: 'measure', value: true });
+}
+
+export function measuredStandby(remote: RemoteVolume): Promise<VolumeReport> {
+  return measured(remote.named(standbyName(remote.volume)));
 }
 
 /** Refuses a volume whose files cannot be copied exactly, or if the target's existing volume cannot be set aside. */
@@ -103,7 +110,7 @@ export function checkFreeSpace(
     return sum + sum / MARGIN_DIVISOR + margin;
   };
   const bytes = needed((pair) => peak(arrivingBytes(pair), pair.target.copyBytes, pair.target.usedBytes), MARGIN.bytes);
-  const inodes = needed(({ source, target }) => peak(source.inodes, target.inodes, target.inodes), MARGIN.inodes);
+  const inodes = needed((pair) => peak(arrivingInodes(pair), pair.target.inodes, pair.target.inodes), MARGIN.inodes);
   const copy = `the copy of ${pairs.map(({ from }) => from.volume).join(' and ')}`;
   const beside = pairs.some(({ target }) => target.exists) ? ', because the old files stay until it is complete' : '';
   const remedy = `free up space on ${to.nodeName} or choose another node; to try anyway, use swarmctl data move with --ignore-room`;
@@ -118,17 +125,22 @@ export function checkFreeSpace(
 }
 
 /**
- * The space that the copy takes on the target. A copy in passes keeps the holes of sparse files, so they take no space.
- * A copy through the engines' archives fills them.
+ * The space that the copy takes on the target. A round keeps the holes of sparse files, and brings only what the standby
+ * lacks. A copy through the engines' archives fills the holes.
  */
 function arrivingBytes(pair: CopyPair): bigint {
-  return (pair.source.copyBytes ?? 0n) - (canCopyLive(pair) ? pair.source.holeBytes : 0n);
+  const { source, standby } = pair;
+  return (source.copyBytes ?? 0n) - (canCopyLive(pair) ? source.holeBytes + (standby?.usedBytes ?? 0n) : 0n);
+}
+
+function arrivingInodes(pair: CopyPair): bigint {
+  return (pair.source.inodes ?? 0n) - (canCopyLive(pair) ? (pair.standby?.inodes ?? 0n) : 0n);
 }
 
 /**
  * The most extra space that the target needs at any moment. The target first copies its existing volume aside, which
  * takes `oldCopied`. It then removes that volume, which frees `oldNow`, and receives the new one, which takes `fresh`.
  */
-function peak(fresh = 0n, oldCopied = 0n, oldNow = 0n): bigint {
+function peak(fresh: bigint, oldCopied = 0n, oldNow = 0n): bigint {
   return oldCopied + (fresh > oldNow ? fresh - oldNow : 0n);
 }

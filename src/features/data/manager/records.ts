@@ -4,8 +4,10 @@ import {
   copyAt,
   moveTarget,
   putDataRecord,
+  standbyOf,
   withCopy,
   withMovedTo,
+  withoutStandby,
   withoutVolume,
   withSetAside,
 } from '../model/index.js';
@@ -67,7 +69,8 @@ export function recordAfterSwitch(
   const replaced = copyAt(record, { nodeId, name });
   const rest = replaced?.id === kept?.copyId ? record : withoutVolume(record, replaced);
   const cleared = kept === undefined ? rest : withSetAside(rest, nodeId, kept.aside);
-  const moved = recordAfterAssigning(withMovedTo(cleared, nodeId, nowMs), nodeId);
+  const emptied = standbyOf(cleared)?.nodeId === nodeId ? withoutStandby(cleared) : cleared;
+  const moved = recordAfterAssigning(withMovedTo(emptied, nodeId, nowMs), nodeId);
   return { ...moved, moveId, arriving: true, unsettledNodeIds: [...moved.unsettledNodeIds, nodeId] };
 }
 

@@ -43,6 +43,11 @@ export class RemoteVolume {
     this.nodeName = deps.store.view((tx) => nodeName(tx, nodeId));
   }
 
+  /** Another volume on the same node. */
+  named(volume: string): RemoteVolume {
+    return new RemoteVolume(volume, this.nodeId, this.deps, this.signal);
+  }
+
   /**
    * Has the node finish any interrupted move of the volume, and returns the volume's state. The node keeps the copy of
    * the move that the record names, and undoes any other.

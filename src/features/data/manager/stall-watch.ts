@@ -47,6 +47,15 @@ export class StallWatch implements Disposable {
     this.#last = { ...this.#last, atMs: this.deps.clock.monotonicMs() };
   }
 
+  /** Runs work that reports nothing, although its time grows with the files, such as a look at all of them. */
+  async without<T>(work: () => Promise<T>): Promise<T> {
+    this.#timer?.cancel();
+    const result = await work();
+    this.noteProgress();
+    this.#check();
+    return result;
+  }
+
   [Symbol.dispose](): void {
     this.#timer?.cancel();
   }

@@ -6,6 +6,13 @@ export const DISK_SHARES = { afterFirstCopy: 0.25, afterRound: 0.15, kept: 0.1 }
 /** A larger volume gets a standby copy only if its label asks for one. */
 export const VOLUME_MAX = { bytes: 50 * 2 ** 30, files: 250_000 };
 
+export function isWithinLimits({
+  usedBytes = 0n,
+  inodes = 0n,
+}: Partial<Record<'usedBytes' | 'inodes', bigint | undefined>>): boolean {
+  return usedBytes <= VOLUME_MAX.bytes && inodes <= VOLUME_MAX.files;
+}
+
 /** The longest pause of a volume's writers, and the same if its label asks for a standby copy. */
 export const PAUSE_MS_MAX = { byDefault: 1_000, onRequest: 3_000 };
 

@@ -1,6 +1,12 @@
 import type { RequestTaker } from '../../../agent/request-taker.js';
 import type { ManagerConnection } from '../../../agent/session.js';
-import { Tunnels, type TunnelOffer, type TunnelStart } from '../../../api/index.js';
+import {
+  StandbyOrder_Step,
+  Tunnels,
+  type TunnelOffer,
+  type TunnelStart,
+  type VolumeAccess,
+} from '../../../api/index.js';
 import {
   canceled,
   Code,
@@ -89,8 +95,7 @@ export class AgentTunnels implements RequestTaker {
       for await (const { part } of createClient(Tunnels, this.#own ?? channel).join(output, { signal: life.signal })) {
         if (part.case === 'start') {
           const { kind } = part.value;
-          // The round of a standby copy stops no task.
-          if (kind.case === 'volume' && kind.value.action.case !== 'standby') this.#toVolumes.add(tunnelId);
+          if (kind.case === 'volume' && !isBackgroundRound(kind.value)) this.#toVolumes.add(tunnelId);
           serving ??= this.#serve(part.value, input, output, life.signal);
         } else await orAborted(input.put(part), life.signal);
       }
@@ -137,4 +142,10 @@ export class AgentTunnels implements RequestTaker {
     input.close();
     await output.put({ case: 'outcome', value: outcome });
   }
+}
+
+/** Such a round stops no task, and is simply repeated. */
+function isBackgroundRound({ action }: VolumeAccess): boolean {
+  const { MOVE_IN, MOVE_OUT } = StandbyOrder_Step;
+  return action.case === 'standby' && ![MOVE_IN, MOVE_OUT].includes(action.value.step);
 }

@@ -1,13 +1,18 @@
 // The stream of a round. Each frame has whole changes of one volume, compressed. A journal has the same form.
-import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 
-import { CHANGE_BYTES_MAX, DATA_BYTES_MAX, encodeChange, type FileChange } from '../moves/changes.js';
+import { CHANGE_BYTES_MAX, DATA_BYTES_MAX, encodeChange, type Change } from '../changes/changes.js';
 
 /** The index of the volume, and the length of the rest. */
 const HEAD_BYTES = 6;
 
-/** In place of an index: the last frame, which says that the changes make one instant. */
+/** In place of an index: the last frame. It says that the changes make one instant, and has the digest of each volume. */
 export const COMMIT = 0xffff;
+
+/** In place of an index: the target is to put the changes so far on its disk, and to say so. */
+export const FLUSH = 0xfffe;
+
+const FASTEST = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 /** Compression can make data slightly larger. */
 const FRAME_BYTES_MAX = 2 * (DATA_BYTES_MAX + CHANGE_BYTES_MAX);
@@ -36,7 +41,7 @@ export function* decodeFrames(fill: (buffer: Buffer) => boolean): Generator<Fram
 
 /** The encoded changes in a frame. */
 export function unpack({ body }: Frame): Buffer {
-  return inflateRawSync(body, { maxOutputLength: FRAME_BYTES_MAX });
+  return zstdDecompressSync(body, { maxOutputLength: FRAME_BYTES_MAX });
 }
 
 /** Collects changes into frames. While it holds them, it neither compresses nor writes. */
@@ -51,7 +56,7 @@ export class FrameWriter {
     return this.#bytes;
   }
 
-  add(index: number, change: FileChange, data?: Uint8Array): void {
+  add(index: number, change: Change, data?: Uint8Array): void {
     const encoded = Buffer.concat(encodeChange(change, data));
     const last = this.#waiting.at(-1);
     if (last?.index === index && last.bytes < DATA_BYTES_MAX) {
@@ -65,11 +70,16 @@ export class FrameWriter {
   flush(): void {
     this.#bytes = 0;
     for (const { index, parts } of this.#waiting.splice(0))
-      this.write(encodeFrame({ index, body: deflateRawSync(Buffer.concat(parts), { level: 1 }) }));
+      this.write(encodeFrame({ index, body: zstdCompressSync(Buffer.concat(parts), FASTEST) }));
   }
 
-  commit(): void {
+  askToFlush(): void {
     this.flush();
-    this.write(encodeFrame({ index: COMMIT, body: new Uint8Array() }));
+    this.write(encodeFrame({ index: FLUSH, body: new Uint8Array() }));
+  }
+
+  commit(digests: readonly string[]): void {
+    this.flush();
+    this.write(encodeFrame({ index: COMMIT, body: Buffer.from(JSON.stringify(digests)) }));
   }
 }

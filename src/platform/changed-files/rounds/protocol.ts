@@ -30,6 +30,22 @@ export interface PassCost {
   readonly slowest: number;
 }
 
+/** How much of the changed files of one volume a pass has read. */
+export interface PassProgress {
+  readonly index: number;
+  readonly bytes: number;
+  readonly totalBytes: number;
+}
+
+/** What the process tells during a call: a sender its progress, and a receiver that a pass of a move is on its disk. */
+export type RoundNotice = PassProgress | 'flushed';
+
+export interface IncomingRound {
+  readonly volumes: readonly (RoundVolume & { readonly round: Round })[];
+  /** A user has asked for it, so it may take all the space. */
+  readonly isMove: boolean;
+}
+
 /** The calls that send write to standard output, and `receive` reads standard input. */
 export interface RoundCalls {
   beginRound(volumes: readonly RoundVolume[]): void;
@@ -41,9 +57,13 @@ export interface RoundCalls {
   /** Sends what the pause has read. Returns whether that completes an instant. */
   afterPause(): boolean;
   endRound(id: string): void;
+  movePass(isFinal: boolean): void;
+  /** After the final pass, this commits the round. Returns how many bytes the process has written so far. */
+  endMovePass(isFinal: boolean): number;
   /** Sends the ledger of a standby's files. */
   describe(root: string): void;
-  receive(volumes: readonly (RoundVolume & { readonly round: Round })[]): void;
+  receive(incoming: IncomingRound): void;
+  adopt(standby: RoundPlace & { readonly round: Round }): void;
   /** Finishes or drops an interrupted round. */
   settle(order: { readonly places: readonly RoundPlace[]; readonly verifies: boolean }): void;
   usedMs(): number;

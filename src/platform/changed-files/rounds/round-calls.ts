@@ -2,21 +2,34 @@ import { closeSync, statfsSync } from 'node:fs';
 
 import { Descriptor, readFully, writeFully } from '../descriptors.js';
 import { SystemCalls } from '../system-calls.js';
-import type { RoundCalls, RoundPlace } from './protocol.js';
-import { RoundReceiver } from './round-receiver.js';
+import type { PassProgress, RoundCalls, RoundNotice, RoundPlace } from './protocol.js';
+import { RoundReceiver, type RoundReceiverDeps } from './round-receiver.js';
 import { describeFiles, RoundSender } from './round-sender.js';
 
 const STDIN = 0;
 const STDOUT = 1;
 
-/** The part of the copy process that serves standby copies. */
-export function roundCalls(): RoundCalls {
+const PROGRESS_PERIOD_MS = 250;
+
+/** The part of the copy process that serves standby copies and moves. */
+export function roundCalls(notify: (notice: RoundNotice) => void): RoundCalls {
   let sender: RoundSender;
-  const write = (data: Uint8Array): void => writeFully(STDOUT, data, null);
-  const receiver = () => new RoundReceiver({ system: loadSystem(), freeShare, onStep: () => undefined });
+  let told = { index: -1, atMs: 0 };
+  let writtenBytes = 0;
+  const write = (data: Uint8Array): void => {
+    writeFully(STDOUT, data, null);
+    writtenBytes += data.length;
+  };
+  const onProgress = (progress: PassProgress): void => {
+    if (progress.index === told.index && performance.now() - told.atMs < PROGRESS_PERIOD_MS) return;
+    told = { index: progress.index, atMs: performance.now() };
+    notify(progress);
+  };
+  const receiver = (own: Partial<RoundReceiverDeps> = {}) =>
+    new RoundReceiver({ system: loadSystem(), freeShare, onStep: () => undefined, ...own });
   return {
     beginRound: (volumes) => {
-      sender = new RoundSender(volumes, { system: loadSystem(), nowMs: Date.now, write, usedMs });
+      sender = new RoundSender(volumes, { system: loadSystem(), nowMs: Date.now, write, usedMs, onProgress });
     },
     livePass: () => sender.livePass(),
     isInstant: () => sender.isInstant(),
@@ -26,14 +39,22 @@ export function roundCalls(): RoundCalls {
       sender.end(id);
       closeSync(STDOUT);
     },
+    movePass: (isFinal) => sender.movePass(isFinal),
+    endMovePass: (isFinal) => {
+      sender.endMovePass(isFinal);
+      if (isFinal) closeSync(STDOUT);
+      return writtenBytes;
+    },
     describe: (root) => {
       write(describeFiles(root, { system: loadSystem(), nowMs: Date.now }));
       closeSync(STDOUT);
     },
-    receive: (volumes) => {
+    receive: ({ volumes, isMove }) => {
       using _ = locked(volumes);
-      receiver().receive(volumes, (buffer) => readFully(STDIN, buffer, null) === buffer.length);
+      const own = isMove ? { freeShare: () => 1, onFlushed: () => notify('flushed') } : {};
+      receiver(own).receive(volumes, (buffer) => readFully(STDIN, buffer, null) === buffer.length);
     },
+    adopt: ({ round, ...place }) => receiver().adopt(place, round),
     settle: ({ places, verifies }) => {
       using _ = locked(places);
       const settler = receiver();

@@ -4,10 +4,10 @@ import { closeSync, fsyncSync, openSync, rmSync } from 'node:fs';
 import { DISK_SHARES } from '../../../features/data/model/standby-limits.js';
 import { Descriptor, readFully, writeFully } from '../descriptors.js';
 import { scanFiles } from '../file-scan.js';
-import { ChangeReceiver } from '../moves/change-receiver.js';
-import { changesIn } from '../moves/changes.js';
+import { ChangeReceiver } from '../changes/change-receiver.js';
+import { changesIn, digestOf } from '../changes/changes.js';
 import type { SystemCalls } from '../system-calls.js';
-import { COMMIT, decodeFrames, encodeFrame, unpack } from './frames.js';
+import { COMMIT, decodeFrames, encodeFrame, FLUSH, unpack } from './frames.js';
 import type { Round, RoundPlace, RoundVolume } from './protocol.js';
 import { journalPath, readState, saveFile, statePath, type PendingRound, type StandbyState } from './saved-files.js';
 
@@ -20,6 +20,8 @@ export interface RoundReceiverDeps {
   readonly freeShare: (directory: string, bytes: number, files: number) => number;
   /** Called between any two steps that change the disk. */
   readonly onStep: () => void;
+  /** Called when the source has asked for its changes to be put on the disk, and they are. */
+  readonly onFlushed?: () => void;
 }
 
 type Incoming = RoundVolume & { readonly round: Round };
@@ -36,14 +38,16 @@ export class RoundReceiver {
       // This also gives up a round that cannot be applied.
       if (volume.base === '') this.#save(volume.beside, {});
     }
+    let digests: readonly string[];
     try {
-      this.#store(volumes, fill);
+      digests = this.#store(volumes, fill);
     } catch (error) {
       for (const { beside } of volumes) rmSync(journalPath(beside), { force: true });
       throw error;
     }
     const unit = volumes.map(({ beside }) => beside);
-    for (const { beside, round } of volumes) this.#save(beside, { ...readState(beside), pending: { round, unit } });
+    for (const [index, { beside, round }] of volumes.entries())
+      this.#save(beside, { ...readState(beside), pending: { round, unit, digest: digests[index] ?? '' } });
     for (const volume of volumes) this.settle(volume, false);
   }
 
@@ -54,14 +58,22 @@ export class RoundReceiver {
   settle(place: RoundPlace, verifies: boolean): void {
     const { pending, ...state } = readState(place.beside);
     if (pending !== undefined && isCommitted(pending)) this.#apply(place, pending);
-    else if (verifies && state.round !== undefined && state.fingerprint !== fingerprintOf(place.root))
+    else if (verifies && state.round !== undefined && state.fingerprint !== survey(place.root).fingerprint)
       this.#save(place.beside, {});
     else if (pending !== undefined) this.#save(place.beside, state);
     rmSync(journalPath(place.beside), { force: true });
   }
 
-  /** A copy that is no instant yet has nothing to lose. It gets its changes at once, which halves the space. */
-  #store(volumes: readonly Incoming[], fill: (buffer: Buffer) => boolean): void {
+  /** Notes that the files, which have come here in another way, are this round. */
+  adopt({ root, beside }: RoundPlace, round: Round): void {
+    this.#save(beside, { round, fingerprint: survey(root).fingerprint });
+  }
+
+  /**
+   * Returns the digests. A copy that is no instant yet has nothing to lose. It gets its changes at once, which halves
+   * the space.
+   */
+  #store(volumes: readonly Incoming[], fill: (buffer: Buffer) => boolean): readonly string[] {
     using open = new DisposableStack();
     const targets = volumes.map((volume) => ({
       ...volume,
@@ -70,12 +82,14 @@ export class RoundReceiver {
     }));
     const growth = { bytes: 0, files: 0 };
     for (const frame of decodeFrames(fill)) {
-      if (frame.index === COMMIT) {
+      if (frame.index === COMMIT || frame.index === FLUSH) {
         for (const { journal, direct } of targets) {
-          direct?.apply({ kind: 'end' }, new Uint8Array());
+          direct?.flush();
           fsyncSync(journal);
         }
-        return;
+        if (frame.index === COMMIT) return JSON.parse(Buffer.from(frame.body).toString()) as string[];
+        this.deps.onFlushed?.();
+        continue;
       }
       const target = targets[frame.index];
       if (target === undefined) throw new Error('the source sent changes of an unknown volume');
@@ -103,7 +117,6 @@ export class RoundReceiver {
     using open = new DisposableStack();
     const journal = open.adopt(openSync(journalPath(beside), 'r'), closeSync);
     const receiver = open.use(this.#receiverAt(root));
-    const flush = (): void => receiver.apply({ kind: 'end' }, new Uint8Array());
     const start = pending.position ?? 0;
     this.#save(beside, { pending: { ...pending, position: start } });
     let position = 0;
@@ -112,20 +125,23 @@ export class RoundReceiver {
       for (const [change, data] of changesIn(unpack(frame))) {
         const isRemoval = change.kind === 'remove';
         if (position > start && isRemoval !== wasRemoval) {
-          flush();
+          receiver.flush();
           this.#save(beside, { pending: { ...pending, position } });
         }
         if (position++ >= start) receiver.apply(change, data);
         wasRemoval = isRemoval;
       }
     }
-    if (position > 0) flush();
-    this.#save(beside, { round: pending.round, fingerprint: fingerprintOf(root) });
+    if (position > 0) receiver.flush();
+    const { fingerprint, digest } = survey(root);
+    if (digest === pending.digest) return this.#save(beside, { round: pending.round, fingerprint });
+    this.#save(beside, {});
+    throw new Error(`the copy differs from its source: it has ${digest} instead of ${pending.digest}`);
   }
 
   #receiverAt(root: string): ChangeReceiver {
     const { system, onStep } = this.deps;
-    return new ChangeReceiver(root, { system, progress: onStep, onEnd: onStep }, 'resumed');
+    return new ChangeReceiver(root, { system, progress: onStep });
   }
 
   #save(beside: string, state: StandbyState): void {
@@ -142,14 +158,17 @@ function isCommitted({ round, unit, position }: PendingRound): boolean {
   return position !== undefined || !unit.map(readState).some(lacksRound);
 }
 
-/** It survives a copy of the engine's directory to another disk. */
-function fingerprintOf(root: string): string {
+/** The fingerprint survives a copy of the engine's directory to another disk. */
+function survey(root: string): { readonly fingerprint: string; readonly digest: string } {
   using directory = Descriptor.directoryAt(root);
   let sum = 0n;
+  const count = { entries: 0, bytes: 0 };
   scanFiles(directory, undefined, (path, stats) => {
     const content = stats.isFile() ? [stats.size, stats.mtimeMs] : [];
     const facts = JSON.stringify([path, stats.mode, stats.uid, stats.gid, ...content]);
     sum ^= createHash('sha256').update(facts).digest().readBigUInt64BE();
+    count.entries++;
+    count.bytes += stats.isFile() ? stats.size : 0;
   });
-  return sum.toString(16);
+  return { fingerprint: sum.toString(16), digest: digestOf(count.entries, count.bytes) };
 }

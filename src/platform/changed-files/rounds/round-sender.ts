@@ -1,12 +1,12 @@
 import { linkSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 
-import { ChangeSender, type ChangeSenderDeps } from '../moves/change-sender.js';
-import { decodeLedger, encodeLedger } from '../moves/ledger.js';
+import { ChangeSender, type ChangeSenderDeps } from '../changes/change-sender.js';
+import { decodeLedger, encodeLedger } from '../changes/ledger.js';
 import type { Pause } from '../protocol.js';
 import { FrameWriter } from './frames.js';
 import { dataDirectoriesAmong, isTableFile, readCheckpoints, type Checkpoints } from './postgres-log.js';
-import type { PassCost, RoundVolume } from './protocol.js';
+import type { PassCost, PassProgress, RoundVolume } from './protocol.js';
 import { LEDGER_PREFIX, ledgerPath, saveFile } from './saved-files.js';
 
 /** The most that a pause reads into memory. */
@@ -31,6 +31,8 @@ export interface RoundSenderDeps extends Pick<ChangeSenderDeps, 'system' | 'nowM
   readonly write: (data: Uint8Array) => void;
   /** The processor time of this process. */
   readonly usedMs: () => number;
+  /** Called often. */
+  readonly onProgress?: (progress: PassProgress) => void;
 }
 
 /** Sends one round of all volumes of a unit. After an error it must not be used again. README.md has the rules. */
@@ -47,11 +49,13 @@ export class RoundSender implements Disposable {
     this.#frames = new FrameWriter(deps.write);
     for (const [index, volume] of volumes.entries()) {
       const send: ChangeSenderDeps['send'] = (change, data) => {
-        if (!('path' in change)) return;
         source.hasChanged = true;
         this.#frames.add(index, change, data);
       };
-      const progress = (): void => this.#checkPause();
+      const progress: ChangeSenderDeps['progress'] = (bytes, totalBytes) => {
+        this.#checkPause();
+        deps.onProgress?.({ index, bytes, totalBytes });
+      };
       const sender = new ChangeSender(volume.root, { ...deps, send, progress }, loadLedger(volume));
       const source: Source = { ...volume, sender, checkpoints: new Map(), hasChanged: false };
       this.#sources.push(source);
@@ -105,11 +109,26 @@ export class RoundSender implements Disposable {
       if (hasChanged) saveFile(after, encodeLedger(sender.ledger()));
       else linkSync(before, after);
     }
-    this.#frames.commit();
+    this.#commit();
+  }
+
+  /** A pass of a move, whose writers are stopped instead of paused. No file may lag, since they then start as usual. */
+  movePass(isFinal: boolean): void {
+    for (const { sender } of this.#sources) sender.pass(isFinal);
+  }
+
+  /** No ledger is kept, because the standby is about to become the volume. */
+  endMovePass(isFinal: boolean): void {
+    if (isFinal) this.#commit();
+    else this.#frames.askToFlush();
   }
 
   [Symbol.dispose](): void {
     for (const { sender } of this.#sources) sender[Symbol.dispose]();
+  }
+
+  #commit(): void {
+    this.#frames.commit(this.#sources.map(({ sender }) => sender.digest));
   }
 
   #checkPause(): void {

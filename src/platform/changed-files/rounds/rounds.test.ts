@@ -286,6 +286,24 @@ describe('a standby copy', needs('Koffi', loaded !== undefined), () => {
     unit.expectOneInstant();
   });
 
+  it.each([
+    ['has a further file', (root: string) => fs.writeFileSync(`${root}/more`, '')],
+    ['lacks a file', (root: string) => fs.rmSync(`${root}/a`)],
+    ['has a longer file', (root: string) => fs.appendFileSync(`${root}/a`, 'more')],
+  ])('counts as none if it %s at the end of its first copy', (_, change) => {
+    const unit = new Unit();
+    fs.writeFileSync(unit.path('a'), 'row');
+    const root = unit.standbys[0]?.root ?? '';
+    let isChanged = false;
+    const onStep = (): void => {
+      if (isChanged || readState(unit.standbys[0]?.beside ?? '').pending === undefined) return;
+      change(root);
+      isChanged = true;
+    };
+    expect(() => unit.send()({ onStep })).toThrow('the copy differs from its source');
+    expect(unit.rounds[0]).toBe('');
+  });
+
   it('gives up a pause at its limit, and one in which something has written', () => {
     const unit = filledUnit();
     const volumes = unit.sources.map((place) => ({ ...place, base: 'r0' }));

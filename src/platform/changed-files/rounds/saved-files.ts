@@ -20,6 +20,8 @@ export interface PendingRound {
   readonly round: Round;
   /** The `beside` directories of all volumes of the round. */
   readonly unit: readonly string[];
+  /** Of the volume's files after the round, as the source has counted them. */
+  readonly digest: string;
   /** How many changes are known to be applied. Absent until all volumes of the unit are known to have their journals. */
   readonly position?: number;
 }

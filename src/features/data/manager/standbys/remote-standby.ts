@@ -8,7 +8,8 @@ import {
   type StandbyReport,
   type StandbyRound,
 } from '../../../../api/index.js';
-import { asideName } from '../../model/index.js';
+import type { Tunnel } from '../../../../rpc/index.js';
+import { asideName, dataRecord, judgeStandby } from '../../model/index.js';
 import type { DataDeps } from '../deps.js';
 import { RemoteVolume } from '../remote-volume.js';
 
@@ -18,7 +19,11 @@ export type Order = Omit<MessageInitShape<typeof StandbyOrderSchema>, '$typeName
 export class RemoteStandby {
   readonly #remote: RemoteVolume;
 
-  constructor(nodeId: string, deps: Pick<DataDeps, 'tunnels' | 'store'>, signal: AbortSignal) {
+  constructor(
+    nodeId: string,
+    private readonly deps: Pick<DataDeps, 'tunnels' | 'store'>,
+    signal: AbortSignal,
+  ) {
     // The order names its volumes itself.
     this.#remote = new RemoteVolume('standbys', nodeId, deps, signal);
   }
@@ -28,9 +33,37 @@ export class RemoteStandby {
     return standby ?? create(StandbyReportSchema);
   }
 
+  open(step: StandbyOrder_Step, order: Order): Promise<Tunnel> {
+    return this.#remote.open({ case: 'standby', value: { ...order, step } });
+  }
+
   look(volumes: readonly string[], verifies = false): Promise<StandbyReport> {
     const step = verifies ? StandbyOrder_Step.VERIFY : StandbyOrder_Step.LOOK;
     return this.ask(step, { volumes: volumes.map((name) => ({ name })) });
+  }
+
+  /** By volume, the rounds in the report that a later one may overwrite. It saves files that no other node may have. */
+  async baseRounds({ held }: StandbyReport, stack: string): Promise<ReadonlyMap<string, StandbyRound>> {
+    const rounds = new Map<string, StandbyRound>();
+    for (const { volume, round, error } of held) {
+      if (round === undefined) continue;
+      const verdict = this.deps.store.view((tx) => judgeStandby(tx, dataRecord(tx, volume), round.copyId));
+      if (verdict === 'last') await this.retire(volume, stack, round);
+      else if (error === '') rounds.set(volume, round);
+    }
+    return rounds;
+  }
+
+  /** Tells the source what these standbys have, so that only the differences travel. */
+  async describeTo(
+    source: RemoteStandby,
+    order: Order,
+    names: readonly string[],
+    pace: (bytes: number) => Promise<void>,
+  ): Promise<void> {
+    const steps = [StandbyOrder_Step.DESCRIBE, StandbyOrder_Step.LEARN] as const;
+    for (const volume of order.volumes ?? [])
+      if (names.includes(volume.name ?? '')) await this.streamTo(source, steps, { ...order, volumes: [volume] }, pace);
   }
 
   /** @param kept the round whose files become an old copy. Without one, the files are deleted. */
@@ -51,8 +84,8 @@ export class RemoteStandby {
     pace: (bytes: number) => Promise<void>,
   ): Promise<StandbyReport> {
     const [from, to] = [this.#remote, other.#remote];
-    using target = await to.open({ case: 'standby', value: { ...order, step: theirs } });
-    using source = await from.open({ case: 'standby', value: { ...order, step: own } });
+    using target = await other.open(theirs, order);
+    using source = await this.open(own, order);
     let report = create(StandbyReportSchema);
     async function* data(): AsyncGenerator<Uint8Array, void, undefined> {
       for (let part = await from.next(source); part !== undefined; part = await from.next(source)) {

@@ -27,7 +27,7 @@ import {
   isAtRest,
   isNodeLost,
   isSourceIntact,
-  judgeStandby,
+  isWithinLimits,
   mayKeepStandby,
   nextRound,
   NOTHING_SPENT,
@@ -55,7 +55,7 @@ import { RemoteStandby, type Order } from './remote-standby.js';
 import { StandbyPlace } from './standby-place.js';
 import type { Unit, UnitVolume } from './units.js';
 
-const { CONFIRM, DESCRIBE, LEARN, CHECK, SEND, RECEIVE } = StandbyOrder_Step;
+const { CONFIRM, CHECK, SEND, RECEIVE } = StandbyOrder_Step;
 
 const BACK_OFF = { factorMs: MINUTE_MS / 2, maxMs: 30 * MINUTE_MS };
 
@@ -241,7 +241,7 @@ export class StandbyUnit {
       return this.#exclude(name, why, ROUND_GAP_MS_MIN / 2);
     }
     this.#sizes.set(name, Number(usedBytes));
-    if (wish !== 'default' || (usedBytes <= VOLUME_MAX.bytes && inodes <= VOLUME_MAX.files)) return;
+    if (wish !== 'default' || isWithinLimits({ usedBytes, inodes })) return;
     const limit = usedBytes > VOLUME_MAX.bytes ? humanSize(BigInt(VOLUME_MAX.bytes)) : `${VOLUME_MAX.files} files`;
     this.#exclude(name, `it has more than ${limit}; ${ASK_ANYWAY}`, SURVEY_MS);
   }
@@ -313,9 +313,7 @@ export class StandbyUnit {
       cost.bytes += bytes;
       return this.neighbours.pace(bytes, signal);
     };
-    for (const volume of order.volumes ?? [])
-      if (unknownVolumes.includes(volume.name ?? ''))
-        await to.streamTo(from, [DESCRIBE, LEARN], { ...order, volumes: [volume] }, pace);
+    await to.describeTo(from, order, unknownVolumes, pace);
     const { pausedMs, usedMs, failure, slowVolume } = await from.streamTo(to, [SEND, RECEIVE], order, pace);
     cost.pausedMs = pausedMs;
     cost.usedMs += usedMs;
@@ -331,16 +329,9 @@ export class StandbyUnit {
     throw refusal(why);
   }
 
-  /** Notes what the target has. It saves files that no other node may have, and gives way when the disk is nearly full. */
+  /** Notes what the target has. It gives way when the disk is nearly full. */
   async #takeStock(to: RemoteStandby, node: Node, names: readonly string[], report: StandbyReport): Promise<void> {
-    const { store } = this.deps;
-    const rounds = new Map<string, StandbyRound>();
-    for (const { volume, round, error } of report.held) {
-      if (round === undefined) continue;
-      const verdict = store.view((tx) => judgeStandby(tx, dataRecord(tx, volume), round.copyId));
-      if (verdict === 'last') await to.retire(volume, this.unit.stack, round);
-      else if (error === '') rounds.set(volume, round);
-    }
+    const rounds = await to.baseRounds(report, this.unit.stack);
     this.target = { nodeId: node.id, rounds };
     const isFull =
       report.freeBytes < DISK_SHARES.kept * report.totalBytes && this.neighbours.isLargestOn(node.id, this);

@@ -1,4 +1,4 @@
-// What the sender of a move tells the receiver. Nodes of different releases exchange it, so only add to it.
+// What the sender of a volume's changes tells the receiver. Nodes of different releases exchange it, so only add to it.
 import { createCipheriv, createSecretKey } from 'node:crypto';
 
 /** The most data in one change. */
@@ -28,7 +28,7 @@ export interface Metadata {
 }
 
 /** Paths are such as `/base/5`, and empty for the root. `metadata` follows the writes to a file. */
-export type FileChange = { readonly path: string } & (
+export type Change = { readonly path: string } & (
   | { readonly kind: 'create'; readonly type: number; readonly target: string; readonly device: number }
   | { readonly kind: 'link'; readonly existing: string }
   | { readonly kind: 'write'; readonly position: number; readonly checksum: string }
@@ -36,30 +36,11 @@ export type FileChange = { readonly path: string } & (
   | { readonly kind: 'remove' }
 );
 
-/** `verify` begins the final pass, and `end` ends each pass. */
-export type Change = FileChange | { readonly kind: 'verify' } | { readonly kind: 'end' };
-
 export function encodeChange(change: Change, data: Uint8Array = new Uint8Array()): readonly Uint8Array[] {
   const head = Buffer.from(' '.repeat(HEAD_BYTES) + JSON.stringify(change));
   head.writeUInt32BE(head.length - HEAD_BYTES, 0);
   head.writeUInt32BE(data.length, 4);
   return [head, data];
-}
-
-/**
- * The data of a change are valid until the next one is read.
- * @param fill fills the whole buffer, and returns false at the end of the input.
- */
-export function* decodeChanges(fill: (buffer: Buffer) => boolean): Generator<readonly [Change, Buffer], void> {
-  const head = Buffer.alloc(HEAD_BYTES);
-  const body = Buffer.allocUnsafeSlow(JSON_BYTES_MAX + DATA_BYTES_MAX);
-  while (fill(head)) {
-    const jsonBytes = head.readUInt32BE(0);
-    const dataBytes = head.readUInt32BE(4);
-    if (jsonBytes > JSON_BYTES_MAX || dataBytes > DATA_BYTES_MAX) throw new Error('the source sent too large a change');
-    if (!fill(body.subarray(0, jsonBytes + dataBytes))) return;
-    yield [JSON.parse(body.toString('utf8', 0, jsonBytes)) as Change, body.subarray(jsonBytes, jsonBytes + dataBytes)];
-  }
 }
 
 /** The changes in a buffer that has only whole ones. */

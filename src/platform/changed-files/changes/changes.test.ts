@@ -32,7 +32,7 @@ class Copy {
   /** Runs between the steps of a pass. */
   meanwhile: ((change?: Change) => void) | undefined;
   readonly #sender: ChangeSender;
-  #last = { sentBytes: 0, readBytes: 0, digest: '' };
+  #last = { sentBytes: 0, readBytes: 0 };
   #nowMs = 0;
 
   constructor(parent = PARENT) {
@@ -40,9 +40,7 @@ class Copy {
     [this.source, this.target] = [`${this.root}/source`, `${this.root}/target`];
     for (const name of ['source', 'target', 'outside']) fs.mkdirSync(`${this.root}/${name}`);
     fs.writeFileSync(`${this.root}/outside/file`, 'outside');
-    const onEnd = (digest: string) => (this.#last.digest = digest);
-    const unflushed = Object.assign(SystemCalls.load() as SystemCalls, { flushFileSystem: () => undefined });
-    this.receiver = new ChangeReceiver(this.target, { system: unflushed, progress: () => undefined, onEnd });
+    this.receiver = new ChangeReceiver(this.target, { system, progress: () => undefined });
     this.#sender = new ChangeSender(this.source, {
       system,
       nowMs: () => this.#nowMs,
@@ -70,15 +68,15 @@ class Copy {
   async pass(laterMs = 5_001) {
     this.#nowMs = Date.now() + laterMs;
     await delay(25);
-    this.#last = { sentBytes: 0, readBytes: 0, digest: '' };
+    this.#last = { sentBytes: 0, readBytes: 0 };
     this.#sender.pass(false);
     this.meanwhile = undefined;
     return this.#last;
   }
 
   finish() {
-    this.#last = { sentBytes: 0, readBytes: 0, digest: '' };
-    expect(this.#sender.pass(true)).toBe(this.#last.digest);
+    this.#last = { sentBytes: 0, readBytes: 0 };
+    this.#sender.pass(true);
     expect(list(this.target)).toEqual(list(this.source));
     return this.#last;
   }
@@ -127,7 +125,8 @@ describe('the copy of a directory in use', needs('Koffi', loaded !== undefined),
       await copy.pass();
     }
     change(30);
-    expect(copy.finish().digest).toContain('entries');
+    copy.finish();
+    expect(list(copy.target).length).toBeGreaterThan(2);
   });
 
   it('sends only the changed block of a large file, also after renames and with its old time', async () => {
@@ -214,18 +213,20 @@ describe('the copy of a directory in use', needs('Koffi', loaded !== undefined),
     },
   );
 
-  it.each([
-    ['echo b >../target/file', '"/file" was changed by another program'],
-    ['rm ../target/file', '"/file" is missing'],
-    ['>../target/more', '"/more" should not be there'],
-    ['chmod 777 ../target/file', '"/file" has the mode'],
-    ['cd ..; mv source old; mkdir source', 'its directory was removed'],
-  ])('fails after %s', async (script, message) => {
+  it('fails if its source is replaced', async () => {
     const copy = new Copy();
-    copy.shell('echo a >file');
     await copy.pass();
-    copy.shell(script);
-    expect(() => copy.finish()).toThrow(message);
+    copy.shell('cd ..; mv source old; mkdir source');
+    expect(() => copy.finish()).toThrow('its directory was removed');
+  });
+
+  it('removes a directory in which a program has left a socket', needsProgram(PYTHON), async () => {
+    const copy = new Copy();
+    copy.shell('mkdir run');
+    await copy.pass();
+    copy.shell(`${PYTHON} -c 'import socket; socket.socket(socket.AF_UNIX).bind("../target/run/socket")'; rmdir run`);
+    copy.finish();
+    expect(fs.readdirSync(copy.target)).toEqual([]);
   });
 
   it('fails if data are damaged on their way', async () => {

@@ -89,16 +89,18 @@ export class ChangeSender implements Disposable {
     return this.#entries.keys();
   }
 
-  /**
-   * Returns the digest.
-   * @param isFinal whether all writers have stopped. The receiver then ends up with an exact copy.
-   */
-  pass(isFinal: boolean, options: PassOptions = {}): string {
+  /** Of the files that the receiver has. */
+  get digest(): string {
+    const bytes = [...this.#entries.values()].reduce((sum, { file }) => sum + file.blocks.size, 0);
+    return digestOf(this.#entries.size, bytes);
+  }
+
+  /** @param isFinal whether all writers have stopped. The receiver then ends up with an exact copy. */
+  pass(isFinal: boolean, options: PassOptions = {}): void {
     this.#pass = { number: this.#pass.number + 1, isFinal, bytes: 0, totalBytes: 0 };
     this.#freeze = options.freeze;
     if (options.mayLag === undefined) this.#wholePass = this.#pass.number;
-    if (isFinal) this.deps.send({ kind: 'verify' });
-    const { changed, inodes, digest } = this.#scan(options);
+    const { changed, inodes } = this.#scan(options);
     // This frees space first. Renamed files keep their old names until they have the new ones.
     this.#removeUnseen(({ identity, ino }) => identity !== DIRECTORY && !inodes.has(ino));
     this.#forEach(changed.reverse(), (path, found, parent) => this.#sendEntry(path, found, parent));
@@ -110,10 +112,8 @@ export class ChangeSender implements Disposable {
     });
     this.#changedDirectories.clear();
     if (statSync(this.directory, { throwIfNoEntry: false })?.ino !== fstatSync(this.#root.fd).ino) {
-      throw new Error('its directory was removed during the move');
+      throw new Error('its directory was removed during the copy');
     }
-    this.deps.send({ kind: 'end' });
-    return digest;
   }
 
   /** Whether nothing has changed since it was sent, so that the receiver has the files as they are now. */
@@ -196,19 +196,13 @@ export class ChangeSender implements Disposable {
   #scan({ freeze, mayLag }: PassOptions): {
     readonly changed: string[];
     readonly inodes: ReadonlySet<number>;
-    readonly digest: string;
   } {
     const changed = new Array<string>();
     const inodes = new Set<number>();
-    let entries = 0;
-    let bytes = 0;
     this.#skipped.clear();
     scanFiles(this.#root, freeze && ((path) => this.#skipIfCold(path, freeze)), (path, stats) => {
       this.#checkFrozen(path, stats);
       const entry = this.#entries.get(path);
-      const size = stats.isFile() ? stats.size : 0;
-      entries++;
-      bytes += size;
       this.deps.progress(0, 0);
       if (entry !== undefined) entry.seenInPass = this.#pass.number;
       if (isSameVersion(entry?.file.version, stats)) return;
@@ -217,7 +211,7 @@ export class ChangeSender implements Disposable {
       changed.push(path);
       inodes.add(stats.ino);
     });
-    return { changed, inodes, digest: digestOf(entries, bytes) };
+    return { changed, inodes };
   }
 
   #forEach(paths: Iterable<string>, work: (path: string, found: Descriptor, parent: Descriptor) => void): void {

@@ -6,6 +6,7 @@ import {
   ftruncateSync,
   linkSync,
   lstatSync,
+  readdirSync,
   readlinkSync,
   rmdirSync,
   symlinkSync,
@@ -14,10 +15,10 @@ import {
 } from 'node:fs';
 
 import { Descriptor, hasVanished, LastDirectory, RAW, readFully, writeFully } from '../descriptors.js';
-import { scanFiles, typeOf } from '../file-scan.js';
+import { typeOf } from '../file-scan.js';
 import { errorAt, nameOf, parentOf, shownRawPath } from '../paths.js';
 import { SECOND_NS, type SystemCalls } from '../system-calls.js';
-import { checksumOf, DATA_BYTES_MAX, digestOf, type Change, type FileChange, type Metadata } from './changes.js';
+import { checksumOf, DATA_BYTES_MAX, type Change, type Metadata } from './changes.js';
 
 /** The last time that all file systems can store, in 2038. */
 const SECONDS_MAX = 2 ** 31 - 1;
@@ -30,49 +31,43 @@ const REQUIRED_ATTRIBUTE = 'security.capability';
 
 const { S_IFDIR, S_IFLNK, S_IFREG } = constants;
 
-/** A file as this process has left it. All its names share the object. */
-type FileState = Record<'mode' | 'uid' | 'gid' | 'size' | 'mtimeMs', number>;
-
 export interface ChangeReceiverDeps {
   readonly system: SystemCalls;
   /** Called often while the work continues. */
   readonly progress: () => void;
-  /** Called at the end of a pass, when the files are on the disk. */
-  readonly onEnd: (digest: string) => void;
 }
 
-/** Applies changes to a directory, and reads each one back. No change reaches outside the directory. */
+/**
+ * Applies changes to a directory, and reads each one back. No change reaches outside the directory. It may have the
+ * files of an earlier attempt at the same changes.
+ */
 export class ChangeReceiver implements Disposable {
   readonly #root: Descriptor;
   readonly #directories: LastDirectory;
-  readonly #entries = new Map<string, FileState>();
   readonly #buffer = Buffer.alloc(DATA_BYTES_MAX);
   #open: { readonly path: string; readonly file: Descriptor } | undefined;
   #unflushedBytes = 0;
 
-  /**
-   * @param start with `resumed`, the directory has files already, perhaps those of an earlier attempt at the same
-   * changes. They are taken as they are, so the caller must know that no other program has changed them.
-   */
   constructor(
     directory: string,
     private readonly deps: ChangeReceiverDeps,
-    private readonly start: 'empty' | 'resumed' = 'empty',
   ) {
     this.#root = Descriptor.directoryAt(directory);
     this.#directories = new LastDirectory(this.#root);
-    this.#entries.set('', stateOf(fstatSync(this.#root.fd)));
   }
 
   apply(change: Change, data: Uint8Array): void {
     try {
-      if (change.kind === 'verify') this.#verify();
-      else if (change.kind === 'end') this.#end();
-      else this.#change(change, data);
+      this.#change(change, data);
     } catch (error) {
-      if (this.start === 'resumed' && change.kind === 'remove' && hasVanished(error)) return;
-      throw errorAt('write', 'path' in change ? change.path : '', error);
+      if (change.kind !== 'remove' || !hasVanished(error)) throw errorAt('write', change.path, error);
     }
+  }
+
+  /** Puts all changes so far on the disk. */
+  flush(): void {
+    this.deps.system.flushFileSystem(this.#root);
+    this.deps.progress();
   }
 
   [Symbol.dispose](): void {
@@ -81,12 +76,12 @@ export class ChangeReceiver implements Disposable {
     this.#root[Symbol.dispose]();
   }
 
-  #change(change: FileChange, data: Uint8Array): void {
+  #change(change: Change, data: Uint8Array): void {
     const { path } = change;
     checkPath(path);
     const parent = this.#directories.at(parentOf(path));
     this.deps.progress();
-    if (this.start === 'resumed' && (change.kind === 'create' || change.kind === 'link')) {
+    if (change.kind === 'create' || change.kind === 'link') {
       const earlier = lstatSync(parent.entry(nameOf(path)), { throwIfNoEntry: false });
       if (earlier?.isDirectory() === true) return;
       if (earlier !== undefined) unlinkSync(parent.entry(nameOf(path)));
@@ -103,12 +98,11 @@ export class ChangeReceiver implements Disposable {
         return this.#close();
       case 'remove':
         this.#close();
-        (typeOf(this.#stateAt(path).mode) === S_IFDIR ? rmdirSync : unlinkSync)(parent.entry(nameOf(path)));
-        return void this.#entries.delete(path);
+        return removeEntry(parent, nameOf(path));
     }
   }
 
-  #create(parent: Descriptor, { path, type, target, device }: FileChange & { kind: 'create' }): void {
+  #create(parent: Descriptor, { path, type, target, device }: Change & { kind: 'create' }): void {
     const name = nameOf(path);
     this.#close();
     if (type === S_IFDIR) parent.createDirectory(name);
@@ -121,18 +115,15 @@ export class ChangeReceiver implements Disposable {
     }
     if (type === S_IFLNK && readlinkSync(parent.entry(name), RAW) !== target)
       throw differs(path, 'has a different target');
-    this.#entries.set(path, stateOf(stats));
   }
 
   #link(parent: Descriptor, path: string, existing: string): void {
-    if (this.start === 'resumed') checkPath(existing);
-    const state = this.#stateAt(existing);
+    checkPath(existing);
     using directory = this.#root.descend(parentOf(existing));
     linkSync(directory.entry(nameOf(existing)), parent.entry(nameOf(path)));
-    this.#entries.set(path, state);
   }
 
-  #write(file: Descriptor, { path, position, checksum }: FileChange & { kind: 'write' }, data: Uint8Array): void {
+  #write(file: Descriptor, { path, position, checksum }: Change & { kind: 'write' }, data: Uint8Array): void {
     writeFully(file.fd, data, position);
     const length = readFully(file.fd, this.#buffer.subarray(0, data.length), position);
     if (checksumOf(this.#buffer.subarray(0, length)).toString('base64') !== checksum) {
@@ -147,16 +138,16 @@ export class ChangeReceiver implements Disposable {
   /** The order matters: a change of the owner clears capabilities and the setuid bit. */
   #setMetadata(file: Descriptor, path: string, wanted: Metadata): void {
     const { system } = this.deps;
-    const state = this.#stateAt(path);
+    const before = fstatSync(file.fd);
     const mtimeNs = BigInt(wanted.mtimeNs);
-    if (typeOf(state.mode) === S_IFREG && fstatSync(file.fd).size !== wanted.size) ftruncateSync(file.fd, wanted.size);
+    if (before.isFile() && before.size !== wanted.size) ftruncateSync(file.fd, wanted.size);
     chownSync(file.path, wanted.uid, wanted.gid);
     const dropped = system.replaceAttributes(file, wanted.attributes).filter((name) => name !== REQUIRED_ATTRIBUTE);
-    if (typeOf(state.mode) !== S_IFLNK) chmodSync(file.path, wanted.mode & 0o7777);
+    if (!before.isSymbolicLink()) chmodSync(file.path, wanted.mode & 0o7777);
     system.setModificationTime(file, mtimeNs);
 
     const stats = fstatSync(file.fd);
-    compare(path, wanted, Object.assign(state, stateOf(stats)));
+    compare(path, wanted, stats);
     const seconds = Number(mtimeNs / SECOND_NS);
     if (seconds > 0 && seconds <= SECONDS_MAX && Math.abs(stats.mtimeMs / 1_000 - seconds) > 1) {
       throw differs(path, 'has a different modification time');
@@ -172,53 +163,15 @@ export class ChangeReceiver implements Disposable {
   #openEntry(parent: Descriptor, path: string): Descriptor {
     if (this.#open?.path === path) return this.#open.file;
     this.#close();
-    const isFile = typeOf(this.#stateAt(path).mode) === S_IFREG;
+    const isFile = lstatSync(parent.entry(nameOf(path))).isFile();
     const file = isFile ? parent.openFile(nameOf(path), 'r+') : parent.find(nameOf(path));
     this.#open = { path, file };
-    this.#checkUntouched(path, fstatSync(file.fd));
     return file;
   }
 
   #close(): void {
     this.#open?.file[Symbol.dispose]();
     this.#open = undefined;
-  }
-
-  /** Finds what other programs have done to the copy. The sender scans its own files meanwhile. */
-  #verify(): void {
-    let count = 0;
-    scanFiles(this.#root, undefined, (path, stats) => {
-      this.#checkUntouched(path, stats);
-      this.deps.progress();
-      count++;
-    });
-    if (count === this.#entries.size) return;
-    const missing = new Set(this.#entries.keys());
-    scanFiles(this.#root, undefined, (path) => missing.delete(path));
-    throw differs([...missing][0] ?? '', 'is missing');
-  }
-
-  #checkUntouched(path: string, stats: Stats): void {
-    const left = this.#stateAt(path);
-    const found = stateOf(stats);
-    if (left.mtimeMs !== found.mtimeMs) throw differs(path, 'was changed by another program');
-    compare(path, left, found);
-  }
-
-  #stateAt(path: string): FileState {
-    if (this.start === 'resumed') {
-      using parent = this.#root.descend(parentOf(path));
-      return stateOf(lstatSync(parent.entry(nameOf(path))));
-    }
-    const state = this.#entries.get(path);
-    if (state === undefined) throw differs(path, 'should not be there');
-    return state;
-  }
-
-  #end(): void {
-    this.deps.system.flushFileSystem(this.#root);
-    const bytes = [...this.#entries.values()].reduce((sum, { size }) => sum + size, 0);
-    this.deps.onEnd(digestOf(this.#entries.size, bytes));
   }
 }
 
@@ -234,11 +187,18 @@ function isRaw(name: string): boolean {
   return !name.includes('\0') && !/[\u0100-\uffff]/.test(name);
 }
 
-function stateOf({ mode, uid, gid, size, mtimeMs }: Stats): FileState {
-  return typeOf(mode) === S_IFREG ? { mode, uid, gid, size, mtimeMs } : { mode, uid, gid, size: 0, mtimeMs: 0 };
+/** A directory that a container has used may have sockets, which no sender knows. */
+function removeEntry(parent: Descriptor, name: string): void {
+  if (!lstatSync(parent.entry(name)).isDirectory()) return unlinkSync(parent.entry(name));
+  using directory = parent.enter(name);
+  for (const inner of readdirSync(directory.path, RAW))
+    if (lstatSync(directory.entry(inner)).isSocket()) unlinkSync(directory.entry(inner));
+  rmdirSync(parent.entry(name));
 }
 
-function compare(path: string, wanted: Omit<FileState, 'mtimeMs'>, { mode, uid, gid, size }: FileState): void {
+function compare(path: string, wanted: Metadata, stats: Stats): void {
+  const { mode, uid, gid } = stats;
+  const size = stats.isFile() ? stats.size : 0;
   if (mode !== wanted.mode)
     throw differs(path, `has the mode ${mode.toString(8)} instead of ${wanted.mode.toString(8)}`);
   if (size !== wanted.size) throw differs(path, `has the size ${size} instead of ${wanted.size}`);
