@@ -1,6 +1,6 @@
 import type { StandbyOrder_Volume, StandbyReport, StandbyRound } from '../../api/index.js';
 
-export type Round = Pick<StandbyRound, 'id' | 'atMs' | 'copyId'>;
+export type Round = Pick<StandbyRound, 'id' | 'atMs' | 'copyId' | 'serverImage'>;
 
 /** A volume of this node: the source of a round, or a standby. */
 export interface RoundVolume extends Pick<StandbyOrder_Volume, 'name' | 'base'> {

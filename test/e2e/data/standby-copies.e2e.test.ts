@@ -2,144 +2,151 @@ import { writeFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
-import { DATA_PATH, IMAGE, mount, PASSWORD } from '../../scenarios/careless/project.js';
+import { ACCOUNTS, BUSY_PROJECT, DATABASES, SQLITE_IMAGE } from '../../support/database/busy-project.js';
 import { Site } from '../../support/database/site.js';
 import { words } from '../../support/engines/docker-cli.js';
+import { importDatabase, importRecipe } from '../../support/images/database-images.js';
 import { MACHINES } from '../../support/installation/machines.js';
 import { useLab } from '../../support/lab/lab.js';
 import { startReceiver } from '../../support/monitoring/receiver.js';
 import { requires } from '../../support/runner/requirements.js';
 
-/** How often the server with the data loses its power. Each time takes about four minutes. */
+/** How often the server with the data loses its power. Each time takes about three minutes. */
 const FAILOVERS = Number(process.env['FAILOVERS'] ?? 1);
 
-const LONG = { timeout: 480_000 };
+const LONG = { timeout: 600_000 };
 
-/** Stores an upload, and then its row, in a transaction that also moves money between two accounts. */
-const WEB = `
-q() { psql -qAt -v ON_ERROR_STOP=1 -c "$$1"; }
-until q 'create table if not exists uploads (n int primary key, at timestamptz default now());
-  create table if not exists accounts as select id, 0 as cents from generate_series(0, 99999) id;
-  create unique index if not exists ids on accounts (id)'; do sleep 1; done
-while sleep 0.1; do
-  n=$$(q 'select count(*) + 1 from uploads') || continue
-  echo "upload $$n" >/srv/$$n
-  q "insert into uploads values ($$n); update accounts set cents = cents + 1 where id = $$n * 7919 % 100000;
-    update accounts set cents = cents - 1 where id = $$n * 104729 % 100000"
-done`;
-
-const PROJECT = {
-  services: {
-    db: {
-      image: IMAGE,
-      command: ['/bin/start'],
-      environment: { POSTGRES_PASSWORD: PASSWORD },
-      volumes: [mount('pg', DATA_PATH)],
-    },
-    web: {
-      image: IMAGE,
-      command: ['sh', '-c', WEB],
-      stop_signal: 'SIGKILL',
-      environment: { PGHOST: 'db', PGPASSWORD: PASSWORD },
-      volumes: [mount('uploads', '/srv')],
-    },
-  },
-  volumes: { pg: {}, uploads: {} },
-};
+type Database = (typeof DATABASES)[number];
 
 interface Listed {
   readonly hostname: string;
   readonly standby: { readonly hostname?: string; readonly at?: string };
 }
 
-requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
-  'a project with PostgreSQL and uploads, and without labels or backups',
+requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite: true, restic: true })(
+  'a project with PostgreSQL, MariaDB, SQLite and uploads, and without labels or backups',
   () => {
     const lab = useLab();
     let site: Site;
-    /** The node that has lost its power last, and the rows that it had. */
-    let lost = { node: '', rows: 0 };
+    /** The node that has lost its power last, and the rows that each database had there. */
+    let lost = { node: '', rows: new Array<number>() };
 
     async function succeed(args: readonly string[]): Promise<string> {
       const { code, text } = await site.swarmctl(args).end();
       expect(code, text).toBe(0);
-      return text;
+      return text.trim();
     }
 
-    const inside = async (service: string, script: string) =>
-      (await succeed([...words(`stack exec -T shop ${service} sh -c`), script])).trim();
-    const sql = (query: string) => inside('db', `psql -qAt -c "${query}"`);
-    const rows = async () => Number(await sql('select count(*) from uploads'));
+    const execIn = ({ name }: Database, script: string) => [...words(`stack exec -T shop ${name} sh -c`), script];
+    const query = (database: Database, text: string) => execIn(database, `${database.client} <<'END'\n${text}\nEND`);
+    const sql = (database: Database, text: string) => succeed(query(database, text));
+    const rowsBefore = async (database: Database, ms: number) =>
+      Number(await sql(database, `select count(*) from uploads where ms < ${ms};`));
     const volumes = async () => JSON.parse(await succeed(words('data ls --json'))) as readonly Listed[];
+    const homes = async () => [...new Set((await volumes()).map(({ hostname }) => hostname))];
 
     async function untilWriting(): Promise<void> {
-      const count = async () =>
-        Number(
-          (await site.swarmctl([...words('stack exec -T shop db psql -qAt -c'), 'select count(*) from uploads']).end())
-            .text,
-        );
-      await site.until('the database', async () => (await count()) > 0);
-      const before = await count();
-      await site.until('more rows', async () => (await count()) > before);
+      const isNew = `select count(*) from uploads where ms > ${Date.now()};`;
+      for (const database of DATABASES) {
+        await site.until(`new rows in ${database.name}`, async () => {
+          await site.pass(300);
+          return Number((await site.swarmctl(query(database, isNew)).end()).text) > 0;
+        });
+      }
+    }
+
+    async function untilRounds(count: number): Promise<void> {
+      const times = new Set<string>();
+      for (let seen = 1; seen <= count; seen++) {
+        await site.until(`round ${seen}`, async () => {
+          await site.pass(5_000);
+          const [at, ...others] = new Set((await volumes()).map(({ standby }) => standby.at));
+          if (at !== undefined && others.length === 0) times.add(at);
+          return times.size >= seen;
+        });
+      }
+    }
+
+    /** The database passes its own check, its accounts add up, and each row has its upload. */
+    async function expectSound(database: Database): Promise<void> {
+      const [check, answer] = database.check;
+      expect(await sql(database, check)).toMatch(answer);
+      const totals = await sql(database, 'select sum(cents), count(*) from accounts;');
+      expect(totals.split(/\W/)).toEqual(['0', `${ACCOUNTS}`]);
+      const wrong = `n=0; while [ $((n += 1)) -le ${await rowsBefore(database, Date.now())} ]; do
+        read text </srv/${database.name}-$n; [ "$text" = "upload $n" ] || echo $n; done`;
+      expect(await succeed(execIn(database, wrong))).toBe('');
     }
 
     beforeAll(async () => {
       site = await Site.start(lab, () => 0);
       await site.writer[Symbol.asyncDispose]();
-      const plan = await succeed(words(`stack deploy shop --yes --file ${await site.save(PROJECT)}`));
-      expect(plan).toContain('shop_pg, shop_uploads: a standby copy will be kept on');
+      await importDatabase('mariadb:11', lab.makeDirectory(), site.engines);
+      await importRecipe('sqlite', SQLITE_IMAGE, lab.makeDirectory(), site.engines);
+      const plan = await succeed(words(`stack deploy shop --yes --file ${await site.save(BUSY_PROJECT)}`));
+      expect(plan).toMatch(/shop_pg, shop_uploads: a standby copy will be kept on/);
       await untilWriting();
     }, LONG.timeout);
 
     afterAll(() => site?.[Symbol.asyncDispose]());
 
+    it('is drained to its standby and back, with every row and nothing to prune', LONG, async () => {
+      await untilRounds(1);
+      for (let drains = 0; drains < 2; drains++) {
+        const { hostname: home, standby } = (await volumes())[0] as Listed;
+        const beganMs = Date.now();
+        const before = await Promise.all(DATABASES.map((database) => rowsBefore(database, beganMs)));
+        const said = await succeed(words(`node drain ${home} --move-data --yes`));
+        expect(said).toContain(`swarmctl node activate ${home}`);
+        expect(said.match(/the outage lasted/g), said).toHaveLength(1);
+        await succeed(words(`node activate ${home}`));
+        await untilWriting();
+        for (const [at, database] of DATABASES.entries()) {
+          expect(await rowsBefore(database, beganMs)).toBeGreaterThanOrEqual(before[at] ?? Infinity);
+          await expectSound(database);
+        }
+        for (const one of await volumes())
+          expect(one).toMatchObject({ hostname: standby.hostname, standby: { hostname: home } });
+        expect(await succeed(words('data ls'))).not.toMatch(/outdated|swarmkit-/);
+        process.stdout.write(`drain: ${/the outage lasted.*/.exec(said)?.[0]}\n`);
+      }
+    });
+
     it.each(Array.from({ length: FAILOVERS }, (_, at) => at + 1))(
       'is served again by the command in the alert, after its server has lost its power (%i)',
       LONG,
-      async () => {
+      async (number) => {
         const { host, received } = await startReceiver(() => 200, site.network.address);
         await writeFile(`${site.directory}/hook`, `http://${host}/hook`);
         await succeed(words(`alert add ops --url-file ${site.directory}/hook`));
-        const times = new Set<string>();
-        const hasRounds = async (count: number): Promise<boolean> => {
-          await site.pass(3_000);
-          const [first, second] = await volumes();
-          if (first?.standby.at !== undefined && first.standby.at === second?.standby.at) times.add(first.standby.at);
-          return times.size >= count;
-        };
-        await site.until('the first copy', () => hasRounds(1));
-        await site.until('a round after it', () => hasRounds(2));
+        // After a failover the first round fills a new standby, and the second brings only changes.
+        await untilRounds(1 + (number % 2));
         const { hostname: home, standby } = (await volumes())[0] as Listed;
-        const storedMs = (await sql('select extract(epoch from at) * 1000 from uploads order by n'))
-          .split('\n')
-          .map(Number);
+        const stored = await Promise.all(DATABASES.map((database) => sql(database, 'select ms from uploads;')));
+        const storedMs = stored.map((text) => text.split('\n').map(Number));
         await site.cutPower(home);
-        lost = { node: home, rows: storedMs.length };
+        lost = { node: home, rows: storedMs.map(({ length }) => length) };
 
-        const alert = new RegExp(
+        const alert = () => received.find(({ body }) => body.includes(`node ${home} is down`))?.body;
+        await site.until('the alert', () => alert() !== undefined);
+        const remedy = new RegExp(
           `${standby.hostname} has the data of shop as of .*?swarmctl (data restore --stack shop)`,
         );
-        const command = () => received.flatMap(({ body }) => alert.exec(body)?.[1] ?? [])[0];
-        await site.until('the alert', () => command() !== undefined);
-        expect(received.find(({ body }) => body.includes(`node ${home} is down`))?.body).toMatch(alert);
+        expect(alert()).toMatch(remedy);
         const beganMs = Date.now();
-        const said = await succeed([...words(command() ?? ''), '--yes']);
+        const said = await succeed([...words(remedy.exec(alert() ?? '')?.[1] ?? ''), '--yes']);
         await untilWriting();
-        const tookMs = Date.now() - beganMs;
+        process.stdout.write(`failover ${number}: all three write again after ${Date.now() - beganMs} ms\n`);
+        await site.boot(home);
 
         const statedMs = Date.parse(/shop_pg is restored on \w+, as of (\S+)/.exec(said)?.[1] ?? '');
-        const kept = Number(await sql(`select count(*) from uploads where at < to_timestamp(${beganMs / 1_000})`));
-        // A row was acknowledged before the next one began.
-        expect(kept).toBeGreaterThanOrEqual(storedMs.filter((ms) => ms < statedMs).length - 1);
         expect(statedMs).toBeGreaterThanOrEqual(Date.parse(standby.at ?? '') - 1_000);
-        expect(await sql('select sum(cents), count(*) from accounts')).toBe('0|100000');
-        expect(await sql('set enable_seqscan = off; select count(*) from accounts where id >= 0')).toBe('100000');
-        const count = await rows();
-        const wrong = `n=0; while [ $((n += 1)) -le ${count} ]; do read text </srv/$n; [ "$text" = "upload $n" ] || echo $n; done`;
-        expect(await inside('web', wrong)).toBe('');
-        await inside('db', 'pg_dumpall >/dev/null');
-        process.stdout.write(`${kept} of ${lost.rows} rows kept; writing again ${tookMs} ms after the command\n`);
-        await site.boot(home);
+        for (const [at, database] of DATABASES.entries()) {
+          // A row was acknowledged before the next one began.
+          const acknowledged = (storedMs[at] ?? []).filter((ms) => ms < statedMs).length - 1;
+          expect(await rowsBefore(database, statedMs)).toBeGreaterThanOrEqual(acknowledged);
+          await expectSound(database);
+        }
       },
     );
 
@@ -148,9 +155,9 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })(
       const undoneMs = Date.now();
       await succeed(words('data restore --stack shop --undo --yes'));
       await untilWriting();
-      expect((await volumes()).map(({ hostname }) => hostname)).toEqual([lost.node, lost.node]);
-      const earlier = await sql(`select count(*) from uploads where at < to_timestamp(${undoneMs / 1_000})`);
-      expect(Number(earlier)).toBeGreaterThanOrEqual(lost.rows);
+      expect(await homes()).toEqual([lost.node]);
+      for (const [at, database] of DATABASES.entries())
+        expect(await rowsBefore(database, undoneMs)).toBeGreaterThanOrEqual(lost.rows[at] ?? Infinity);
     });
   },
 );

@@ -65,7 +65,7 @@ class Database {
   /** Makes a round, and returns whether the standby has an older file of the accounts than the server had in the pause. */
   round(meanwhile: readonly string[]): boolean {
     const base = readState(this.#standby.beside).round?.id ?? '';
-    const round = { id: `r${this.#rounds++}`, atMs: 0, copyId: '' };
+    const round = { id: `r${this.#rounds++}`, atMs: 0, copyId: '', serverImage: '' };
     const chunks: Uint8Array[] = [];
     const deps = { system: this.#system, nowMs: Date.now, usedMs: () => 0, write: chunks.push.bind(chunks) };
     if (base === '') writeFileSync(ledgerPath(this.#source.beside, ''), describeFiles(this.#standby.root, deps));

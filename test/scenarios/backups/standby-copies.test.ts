@@ -103,6 +103,20 @@ describe('after the loss of a node', () => {
     expect(await swarm.said('data restore --stack shop')).toContain(`gets ${source}`);
   });
 
+  it('the files of another major version of PostgreSQL are refused, until the service has that version again', async () => {
+    const swarm = await copied({
+      services: { db: { image: 'postgres:15', volumes: ['pg'] } },
+    });
+    await swarm.lose(swarm.home);
+    await swarm.succeed('service update shop_db --image postgres:17 --detach --lose PRINTED');
+    expect(await swarm.said(FAILOVER)).toContain(
+      'has the files of PostgreSQL 15, which version 17 cannot open: first deploy postgres:15',
+    );
+    await swarm.succeed('service update shop_db --image postgres:15 --detach');
+    await swarm.succeed(FAILOVER);
+    expect(swarm.rows('shop_pg')).toEqual(['row-0']);
+  });
+
   it('the node that returns gets the next standby, beside the files that it has kept', async () => {
     const swarm = await copied();
     const other = swarm.cluster.workers.find((one) => one !== swarm.home && one !== swarm.standbyMachine());

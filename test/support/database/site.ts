@@ -11,7 +11,7 @@ import { dialControlSocket } from '../../../src/platform/rpc/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { IMAGE, serviceNameOf, volumesOf, type Project } from '../../scenarios/careless/project.js';
 import type { Answer, Outcome, Running, Stage } from '../../scenarios/careless/stage.js';
-import { words } from '../engines/docker-cli.js';
+import { words, type DockerCli } from '../engines/docker-cli.js';
 import type { Lab } from '../lab/lab.js';
 import type { TestNetwork } from '../lab/network.js';
 import { importPostgres } from '../images/postgres-image.js';
@@ -71,6 +71,10 @@ export class Site implements Stage {
     await symlink(NEWEST_CLI, `${directory}/docker`);
     await symlink(NEWEST_PLUGINS, `${directory}/cli-plugins`);
     return new Site(lab, network, manager, workers, directory, port);
+  }
+
+  get engines(): readonly DockerCli[] {
+    return this.workers.map(({ docker }) => docker);
   }
 
   get written(): readonly string[] {

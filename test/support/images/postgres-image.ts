@@ -32,7 +32,7 @@ for name in postgres initdb psql pg_isready pg_ctl pg_dump pg_dumpall pg_restore
   cp --parents --dereference --update "$home/bin/$name" $(ldd "$home/bin/$name" | grep -o '/[^ ]*') .
   ln -s "$home/bin/$name" bin
 done
-cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
+cp --parents --recursive --dereference "$home/lib/plpgsql.so" "$home/lib/amcheck.so" "$home/lib/dict_snowball.so" "/usr/share/postgresql/\${home##*/}" .
 cp /bin/busybox ../start ../serve bin
 for name in sh awk cat chmod chown false head mkdir mv sed sleep stat sync; do ln -s busybox "bin/$name"; done
 printf 'root:x:0:0::/:/bin/sh\\npostgres:x:999:999::/:/bin/sh\\nother:x:1000:1000::/:/bin/sh\\n' >etc/passwd

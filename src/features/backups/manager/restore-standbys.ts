@@ -8,11 +8,20 @@ import {
   warningNotice,
   type RestoredVolume,
   type RestoreRequest,
+  type StandbyRound,
 } from '../../../api/index.js';
 import { argv, commandLine, listOf, MINUTE_MS, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { isNodeLost, nodeName, whatMovesWith } from '../../data/manager/index.js';
-import { dataRecord, nodeTrouble, standbyName, usableStandby, wasRemoved } from '../../data/model/index.js';
+import {
+  dataRecord,
+  majorVersionOf,
+  nodeTrouble,
+  serverImageOf,
+  standbyName,
+  usableStandby,
+  wasRemoved,
+} from '../../data/model/index.js';
 import { lastBackups } from '../model/index.js';
 import type { RestoreDeps } from './restore-jobs.js';
 import type { Planning } from './restore-places.js';
@@ -45,20 +54,38 @@ export async function chooseStandbys(
     } else if (trouble !== undefined) {
       notices.push(warningNotice(`${name} ${fact}, but is ${trouble}: to use that, bring it back first`));
     } else {
-      const times = await replacer.standbyTimes(nodeId, volumes, signal);
-      const older = store.view((tx) => olderThanBackups(tx, times));
-      for (const [volume, atMs] of times) {
-        if (!older.includes(volume)) standbys.set(volume, { nodeId, atMs });
-        else notices.push(noteNotice(`the backup of ${volume} is newer than its standby copy of ${minuteText(atMs)}`));
+      const rounds = await replacer.standbyRounds(nodeId, volumes, signal);
+      const older = store.view((tx) => olderThanBackups(tx, rounds));
+      for (const [volume, round] of rounds) {
+        const { atMs } = round;
+        if (older.includes(volume)) {
+          notices.push(noteNotice(`the backup of ${volume} is newer than its standby copy of ${minuteText(atMs)}`));
+          continue;
+        }
+        store.view((tx) => checkMajorVersion(tx, volume, round));
+        standbys.set(volume, { nodeId, atMs });
       }
     }
   }
 }
 
+/** The server may have got another version since the last round. It would not start on these files. */
+function checkMajorVersion(tx: ReadTransaction, volume: string, { serverImage }: StandbyRound): void {
+  const [ofFiles, ofServer] = [serverImage, serverImageOf(tx, volume)].map(majorVersionOf);
+  if (ofFiles === undefined || ofServer === undefined || ofFiles === ofServer) return;
+  throw refusal(
+    `the standby copy of ${volume} has the files of PostgreSQL ${ofFiles}, which version ${ofServer} cannot open: ` +
+      `first deploy ${serverImage} again with --detach, or take a backup with --method dump`,
+  );
+}
+
 /** The repository is not asked, because a failover must work without it. */
-function olderThanBackups(tx: ReadTransaction, times: ReadonlyMap<string, number>): readonly string[] {
+function olderThanBackups(tx: ReadTransaction, rounds: ReadonlyMap<string, StandbyRound>): readonly string[] {
   const backupOf = lastBackups(tx);
-  const leads = [...times].map(([volume, atMs]) => ({ volume, leadMs: (backupOf(volume)?.startedMs ?? 0) - atMs }));
+  const leads = [...rounds].map(([volume, { atMs }]) => ({
+    volume,
+    leadMs: (backupOf(volume)?.startedMs ?? 0) - atMs,
+  }));
   const leadMsMin = leads.every(({ leadMs }) => leadMs > 0) ? 0 : NEWER_MS_MIN;
   return leads.flatMap(({ volume, leadMs }) => (leadMs > leadMsMin ? volume : []));
 }

@@ -76,8 +76,8 @@ export async function serveStandbyOrder(order: StandbyOrder, context: OrderConte
 }
 
 function roundVolumeOf({ name, base, next }: StandbyOrder_Volume): RoundVolume {
-  const { id = '', atMs = 0, copyId = '' } = next ?? {};
-  return { name, base, next: { id, atMs, copyId } };
+  const { id = '', atMs = 0, copyId = '', serverImage = '' } = next ?? {};
+  return { name, base, next: { id, atMs, copyId, serverImage } };
 }
 
 async function look({ step, volumes: asked }: StandbyOrder, { volumes, files, signal }: OrderContext): Promise<Report> {

@@ -100,7 +100,7 @@ describe('the target of a move', () => {
     const { engine, ask } = begin();
     engine.volumes.clear();
     engine.ensure(STANDBY).files.push('row', 'other row');
-    await engine.standbys.adopt(STANDBY, { id: 'm', atMs: 1, copyId: 'c' });
+    await engine.standbys.adopt(STANDBY, { id: 'm', atMs: 1, copyId: 'c', serverImage: '' });
     expect(await ask(RESERVE)).toBe('');
     return { engine, ask, contents: () => [...engine.volumes].map(([name, { files }]) => [name, files]) };
   }
@@ -116,7 +116,7 @@ describe('the target of a move', () => {
 
   it('takes no standby with another round', async () => {
     const { engine, ask } = await target();
-    await engine.standbys.adopt(STANDBY, { id: 'earlier', atMs: 1, copyId: 'c' });
+    await engine.standbys.adopt(STANDBY, { id: 'earlier', atMs: 1, copyId: 'c', serverImage: '' });
     expect(await ask(TAKE)).toContain('has removed the copy of pg');
   });
 

@@ -1,11 +1,11 @@
 import { StandbyOrder_Step, type VolumeCopy } from '../../../api/index.js';
 import { Code, SwarmError } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
-import { checkOf, dataRecord, homeCopy } from '../model/index.js';
+import { dataRecord } from '../model/index.js';
 import type { DataDeps } from './deps.js';
 import type { CopyPair } from './readiness.js';
 import type { StallWatch } from './stall-watch.js';
-import { RemoteStandby, type Order } from './standbys/remote-standby.js';
+import { orderedVolume, RemoteStandby, type Order } from './standbys/remote-standby.js';
 
 const { CHECK, MOVE_IN, MOVE_OUT } = StandbyOrder_Step;
 
@@ -98,11 +98,12 @@ export class LiveCopy implements Disposable {
     const { moveId, stack } = this.pairs[0].request;
     const names = this.pairs.map(({ from }) => from.volume);
     const rounds = await this.#to.baseRounds(await this.#to.look(names, true), stack);
-    const volumes = names.map((name) => {
-      const record = store.view((tx) => dataRecord(tx, name));
-      const next = { id: moveId, atMs: clock.nowMs(), copyId: (record && homeCopy(record)?.id) ?? '' };
-      return { name, stampId: (record && checkOf(record)?.stampId) ?? '', base: rounds.get(name)?.id ?? '', next };
-    });
+    const next = { id: moveId, atMs: clock.nowMs() };
+    const volumes = store.view((tx) =>
+      names
+        .flatMap((name) => dataRecord(tx, name) ?? [])
+        .map((record) => orderedVolume(tx, record, rounds.get(record.volume), next)),
+    );
     return { stack, volumes };
   }
 

@@ -10,6 +10,7 @@ import {
   type DataRecord,
   type Departure,
   type Replacement,
+  type StandbyRound,
   type VolumeReport,
   type VolumeSight,
 } from '../../../api/index.js';
@@ -131,21 +132,20 @@ export class Replacer {
     return true;
   }
 
-  /** By volume, the time of the standby copy on the node, if that is an unchanged instant of the current files. */
-  async standbyTimes(
+  /** By volume, the round of the standby copy on the node, if that is an unchanged instant of the current files. */
+  async standbyRounds(
     nodeId: string,
     volumes: readonly string[],
     signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, number>> {
+  ): Promise<ReadonlyMap<string, StandbyRound>> {
     const { held } = await new RemoteStandby(nodeId, this.deps, signal).look(volumes, true);
-    const times = new Map<string, number>();
+    const rounds = new Map<string, StandbyRound>();
     for (const { volume, round, error } of held) {
       if (error !== '') throw refusal(`the standby copy of ${volume} cannot be completed: ${error}`);
       const record = this.deps.store.view((tx) => dataRecord(tx, volume));
-      if (record !== undefined && round !== undefined && leadsToHome(record, round.copyId))
-        times.set(volume, round.atMs);
+      if (record !== undefined && round !== undefined && leadsToHome(record, round.copyId)) rounds.set(volume, round);
     }
-    return times;
+    return rounds;
   }
 
   /** Why the services that would move with the volumes could not run on the node. */

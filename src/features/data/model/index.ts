@@ -18,6 +18,7 @@ export * from './kept-volumes.js';
 export * from './labels.js';
 export * from './last-use.js';
 export * from './local-volumes.js';
+export * from './major-versions.js';
 export * from './move-command.js';
 export * from './old-copies.js';
 export * from './programs.js';

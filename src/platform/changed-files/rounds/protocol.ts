@@ -1,5 +1,8 @@
 // What swarmd and its copy process say to each other about standby copies.
+import type { Round } from '../../../agent/exec/index.js';
 import type { Pause } from '../pause.js';
+
+export type { Round };
 
 /** A volume of a unit, on either node. */
 export interface RoundPlace {
@@ -12,15 +15,6 @@ export interface RoundPlace {
 export interface RoundVolume extends RoundPlace {
   /** The id of the round that the standby has. Empty if it has none, whatever files it has. */
   readonly base: string;
-}
-
-/** One past instant of a volume. */
-export interface Round {
-  readonly id: string;
-  /** It has all writes before this time. */
-  readonly atMs: number;
-  /** The entry in the volume's list of copies from which the files come. */
-  readonly copyId: string;
 }
 
 export interface PassCost {

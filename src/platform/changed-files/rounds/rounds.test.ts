@@ -83,7 +83,7 @@ class Unit {
     this.sentBytes = stream.length;
     return (own = {}, share = 1) => {
       let rest = stream.subarray(0, Math.floor(share * stream.length));
-      const round = { id, atMs: 0, copyId: '' };
+      const round = { id, atMs: 0, copyId: '', serverImage: '' };
       const incoming = this.standbys.map((place, at) => ({ ...place, base: bases[at] ?? '', round }));
       receiverWith(own).receive(incoming, (buffer) => {
         const isFilled = rest.copy(buffer) === buffer.length;

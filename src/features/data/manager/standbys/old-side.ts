@@ -6,6 +6,7 @@ import {
   dataRecord,
   isWithinLimits,
   mayKeepStandby,
+  serverImageOf,
   standbyName,
   volumeUsers,
   wishFor,
@@ -40,7 +41,8 @@ export async function makeOldSideStandby(
   await changeRecords(deps, [record], (now) =>
     withStandbyOn({ ...withoutVolume(now, left), keepsStandby: true }, nodeId, standbyName(volume)),
   );
-  const volumes = [{ name: volume, next: { id: moveId, atMs: stoppedMs, copyId: left.id } }];
+  const serverImage = deps.store.view((tx) => serverImageOf(tx, volume));
+  const volumes = [{ name: volume, next: { id: moveId, atMs: stoppedMs, copyId: left.id, serverImage } }];
   await new RemoteStandby(nodeId, deps, signal).ask(StandbyOrder_Step.STAND_BY, { stack: record.stack, volumes });
   await changeRecords(deps, [record], (now) =>
     withCopy(now, copyAt(now, { nodeId, name: standbyName(volume) }), { role: CopyRole.STANDBY }),

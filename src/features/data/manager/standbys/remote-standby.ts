@@ -4,16 +4,33 @@ import {
   create,
   StandbyOrder_Step,
   StandbyReportSchema,
+  type DataRecord,
   type StandbyOrderSchema,
   type StandbyReport,
   type StandbyRound,
 } from '../../../../api/index.js';
 import type { Tunnel } from '../../../../rpc/index.js';
-import { asideName, dataRecord, judgeStandby } from '../../model/index.js';
+import type { ReadTransaction } from '../../../../store/index.js';
+import { asideName, checkOf, dataRecord, homeCopy, judgeStandby, serverImageOf } from '../../model/index.js';
 import type { DataDeps } from '../deps.js';
 import { RemoteVolume } from '../remote-volume.js';
 
 export type Order = Omit<MessageInitShape<typeof StandbyOrderSchema>, '$typeName' | '$unknown' | 'step'>;
+
+/** A volume in the order for the round `next`, which reads its current files. */
+export function orderedVolume(
+  tx: ReadTransaction,
+  record: DataRecord,
+  base: StandbyRound | undefined,
+  next: Pick<StandbyRound, 'id' | 'atMs'>,
+): NonNullable<Order['volumes']>[number] {
+  return {
+    name: record.volume,
+    stampId: checkOf(record)?.stampId ?? '',
+    base: base?.id ?? '',
+    next: { ...next, copyId: homeCopy(record)?.id ?? '', serverImage: serverImageOf(tx, record.volume) },
+  };
+}
 
 /** The leader's handle for the source or the target of rounds. */
 export class RemoteStandby {

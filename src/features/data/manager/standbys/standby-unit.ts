@@ -20,10 +20,8 @@ import {
 import type { ReadTransaction } from '../../../../store/index.js';
 import {
   AGE_MS_MAX,
-  checkOf,
   dataRecord,
   DISK_SHARES,
-  homeCopy,
   isAtRest,
   isNodeLost,
   isSourceIntact,
@@ -51,7 +49,7 @@ import type { DataDeps } from '../deps.js';
 import { RemoteVolume } from '../remote-volume.js';
 import { ImagesAhead } from './images-ahead.js';
 import { changeRecords } from './records.js';
-import { RemoteStandby, type Order } from './remote-standby.js';
+import { orderedVolume, RemoteStandby, type Order } from './remote-standby.js';
 import { StandbyPlace } from './standby-place.js';
 import type { Unit, UnitVolume } from './units.js';
 
@@ -293,12 +291,9 @@ export class StandbyUnit {
     return {
       stack: this.unit.stack,
       pauseMsMax: PAUSE_MS_MAX[volumes.some(({ wish }) => wish !== 'default') ? 'onRequest' : 'byDefault'],
-      volumes: records.map((record) => ({
-        name: record.volume,
-        stampId: checkOf(record)?.stampId ?? '',
-        base: this.target?.rounds.get(record.volume)?.id ?? '',
-        next: { ...next, copyId: homeCopy(record)?.id ?? '' },
-      })),
+      volumes: this.deps.store.view((tx) =>
+        records.map((record) => orderedVolume(tx, record, this.target?.rounds.get(record.volume), next)),
+      ),
     };
   }
 

@@ -6,7 +6,7 @@ import { lossIds } from '../../../../specs/losses.js';
 import { MemoryStore } from '../../../../store/index.js';
 import { changeTo, type ChangeKind } from './change.js';
 import { lossesOfChange } from './checks.js';
-import { majorVersionOf } from './major-versions.js';
+import { majorVersionOf } from '../../../data/model/index.js';
 
 const HOST = { 'com.swarmkit.host': 'shop.example.org' };
 const BACKUP = { 'com.swarmkit.backup.of': 'shop_pg', 'com.swarmkit.cron': '0 3 * * *' };

@@ -10,15 +10,16 @@ import {
 } from '../../../../api/index.js';
 import { argv, commandLine } from '../../../../base/index.js';
 import { lossOfKind } from '../../../../specs/losses.js';
-import { byLastUse, dataRecord, droppedDatabaseRemedy, isImageMount, servedFiles } from '../../../data/model/index.js';
+import {
+  byLastUse,
+  dataRecord,
+  droppedDatabaseRemedy,
+  isImageMount,
+  majorVersionOf,
+  servedFiles,
+} from '../../../data/model/index.js';
 import { problemWith, type Change, type Problem } from './change.js';
 import { successions } from './left-volumes.js';
-
-/** The images whose tags tell the major version of PostgreSQL. `pgautoupgrade` is missing: it converts old files. */
-const MAJOR_VERSIONS = [
-  /(?:^|\/)(?:postgres|postgresql|postgis):(9\.\d|[1-9]\d)(?!\d)/,
-  /(?:^|\/)(?:pgvector|pgvecto-rs|timescaledb|timescaledb-ha):(?:[^@]*-)?pg(\d\d)(?!\d)/,
-];
 
 /** Finds servers of PostgreSQL that would get a major version which cannot open their files. */
 export function otherMajorVersions(change: Change): readonly Problem[] {
@@ -32,10 +33,6 @@ export function otherMajorVersions(change: Change): readonly Problem[] {
     const remedy = `to keep it running, stay with ${imageOfSpec(old.spec?.task)}${upgradeSteps(next, files)}`;
     return problemWith(service, lossOfKind(DataLoss_Kind.OUTAGE, service, text, remedy));
   });
-}
-
-export function majorVersionOf(image: string): string | undefined {
-  return MAJOR_VERSIONS.map((pattern) => pattern.exec(image)?.[1]).find((version) => version !== undefined);
 }
 
 /** Whether the service's version has opened the files. If it fails on them, another version may be the correction. */
