@@ -47,6 +47,7 @@ import * as store from './components/store.bench.js';
 import * as sweep from './sweep/sweep.bench.js';
 import { PROTOCOL } from './managers/surroundings.js';
 import { renderTable } from './harness/table.js';
+import * as standbys from './standbys/standbys.bench.js';
 import * as storedLogs from './stored-logs/stored-logs.bench.js';
 import * as traffic from './traffic/traffic.bench.js';
 import * as tunnels from './tunnels/tunnels.bench.js';
@@ -86,6 +87,7 @@ const BENCHMARKS: Readonly<Record<string, Benchmark>> = {
   hosts,
   tunnels,
   moves,
+  standbys,
   'stored-logs': storedLogs,
   dumps,
   pauses,

@@ -34,7 +34,12 @@ export async function* outages(swarm: TunnelSwarm, workload: Workload): AsyncGen
 }
 
 /** Copies, stops, copies again and starts. It neither encrypts nor flushes the copy. */
-async function moveWithRsync({ leader, directory }: TunnelSwarm, volume: string, from: Host, to: Host): Promise<void> {
+export async function moveWithRsync(
+  { leader, directory }: TunnelSwarm,
+  volume: string,
+  from: Host,
+  to: Host,
+): Promise<void> {
   await to.docker.ok(['volume', 'create', volume]);
   const config = `${directory}/rsyncd.conf`;
   writeFileSync(config, `log file = /dev/null\n[data]\npath = ${volumeDirectory(from, volume)}\nuid = 0\ngid = 0\n`);

@@ -1,13 +1,10 @@
 /** Measures moves in one swarm. Prints each row, and sends it to its parent. */
-import { existsSync } from 'node:fs';
-
-import { Lab } from '../../test/support/lab/lab.js';
-import { missing } from '../../test/support/runner/requirements.js';
 import { setting } from '../harness/quick.js';
 import type { Row } from '../harness/row.js';
 import { dataMove, PLAIN_TAR } from '../tunnels/copies.js';
 import { measure, watchCosts } from '../tunnels/costs.js';
 import { limitLinks, startSwarm, type TunnelSwarm } from '../tunnels/swarm.js';
+import { inMovesLab } from './lab.js';
 import { outages } from './outages.js';
 import { database, smallFiles } from './workloads.js';
 
@@ -16,18 +13,7 @@ const MEGABYTES = setting('BENCH_MEGABYTES', { usual: 2_000, quick: 100 });
 const DATABASE_MEGABYTES = setting('BENCH_DATABASE_MEGABYTES', { usual: 5_000, quick: 50 });
 const FILES = setting('BENCH_FILES', { usual: 100_000, quick: 2_000 });
 
-const lacking = [
-  ...missing({ root: true, dockerd: true, netns: true, cli: true, postgres: true }),
-  ...(existsSync('/usr/bin/rsync') ? [] : ['needs rsync']),
-];
-if (lacking.length > 0) {
-  process.stderr.write(`skipped: moves: ${lacking.join('; ')}\n`);
-  process.exit(0);
-}
-for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(130));
-
-const lab = new Lab();
-try {
+await inMovesLab('moves', async (lab, send) => {
   const swarm = await startSwarm(lab, MEGABYTES);
   const costRows = watchCosts(swarm);
   if (MEGABYTES > 0) await send(rates(swarm, 'unlimited', 30));
@@ -36,17 +22,7 @@ try {
   if (FILES > 0) await send(outages(swarm, smallFiles(FILES)));
   if (DATABASE_MEGABYTES > 0) await send(outages(swarm, await database(swarm, DATABASE_MEGABYTES)));
   await send(costRows());
-} finally {
-  await lab.dispose();
-}
-process.exit();
-
-async function send(rows: AsyncIterable<Row> | Iterable<Row>): Promise<void> {
-  for await (const row of rows) {
-    process.stderr.write(`${row.name}: ${row.value.toFixed(1)} ${row.unit}\n`);
-    await new Promise((resolve) => process.send?.(row, resolve));
-  }
-}
+});
 
 async function* rates(swarm: TunnelSwarm, link: string, goal: number): AsyncGenerator<Row, void> {
   const plain = await measure(PLAIN_TAR, swarm, MEGABYTES);

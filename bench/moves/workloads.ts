@@ -92,9 +92,9 @@ export async function database({ hosts, directory }: TunnelSwarm, megabytes: num
     },
     async outageSeconds(from, to, move) {
       const follow = async () => {
-        const before = await write(from, rows, Infinity);
+        const before = await write(from, megabytes, Infinity);
         for (const untilMs = Date.now() + LONG.timeoutMs; Date.now() < untilMs; await delay(RECONNECT_MS)) {
-          const after = await write(to, rows, 1);
+          const after = await write(to, megabytes, 1);
           if (after.numbers.length > 0) return { numbers: before.numbers, ms: after.lastMs - before.lastMs };
         }
         throw new Error('the database has not started again');
@@ -107,26 +107,42 @@ export async function database({ hosts, directory }: TunnelSwarm, megabytes: num
   };
 }
 
-/** Writes until the connection ends. Returns the acknowledged numbers, and the time of the last. */
-async function write(host: Host, rows: number, countMax: number): Promise<{ numbers: string[]; lastMs: number }> {
+interface Written {
+  /** Those that were acknowledged. */
+  readonly numbers: string[];
+  lastMs: number;
+  slowestMs: number;
+}
+
+/** Writes into a database of that size until the connection ends. */
+export async function write(
+  host: Host,
+  megabytes: number,
+  countMax: number,
+  periodMs = WRITE_PERIOD_MS,
+): Promise<Written> {
   const env = environmentFor(host);
   const client = spawn('psql', ['-XAtq', '--set=ON_ERROR_STOP=1'], { env, stdio: ['pipe', 'pipe', 'ignore'] });
-  const update = () => `UPDATE large SET n = n + 1 WHERE id = ${randomInt(rows)}`;
+  const update = () => `UPDATE large SET n = n + 1 WHERE id = ${randomInt(megabytes * ROWS_PER_MEGABYTE)}`;
   const send = () => client.stdin.write(`WITH u AS (${update()}) INSERT INTO numbers DEFAULT VALUES RETURNING n;\n`);
-  const [written, startMs] = [{ numbers: new Array<string>(), lastMs: 0 }, performance.now()];
+  const written: Written = { numbers: [], lastMs: 0, slowestMs: 0 };
+  const startMs = performance.now();
+  let sentMs = Infinity;
   client.stdin.on('error', () => undefined);
   send();
   for await (const line of createInterface(client.stdout)) {
     written.lastMs = performance.now();
+    written.slowestMs = Math.max(written.slowestMs, written.lastMs - sentMs);
     if (written.numbers.push(line) === countMax) break;
-    await delay(Math.max(0, startMs + written.numbers.length * WRITE_PERIOD_MS - performance.now()));
+    await delay(Math.max(0, startMs + written.numbers.length * periodMs - performance.now()));
+    sentMs = performance.now();
     send();
   }
   client.stdin.end();
   return written;
 }
 
-async function query(host: Host, sql: string): Promise<string> {
+export async function query(host: Host, sql: string): Promise<string> {
   const { code, stdout, stderr } = await runCommand('psql', ['-XAtqc', sql], { env: environmentFor(host), ...LONG });
   if (code !== 0) throw new Error(stderr);
   return stdout;

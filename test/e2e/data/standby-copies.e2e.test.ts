@@ -1,5 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 
+import { chromium, devices } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
 import { ACCOUNTS, BUSY_PROJECT, DATABASES, SQLITE_IMAGE } from '../../support/database/busy-project.js';
@@ -9,10 +10,11 @@ import { importDatabase, importRecipe } from '../../support/images/database-imag
 import { MACHINES } from '../../support/installation/machines.js';
 import { useLab } from '../../support/lab/lab.js';
 import { startReceiver } from '../../support/monitoring/receiver.js';
-import { requires } from '../../support/runner/requirements.js';
+import { serveDashboard } from '../../support/monitoring/served-dashboard.js';
+import { BROWSER, requires } from '../../support/runner/requirements.js';
 
 /** How often the server with the data loses its power. Each time takes about three minutes. */
-const FAILOVERS = Number(process.env['FAILOVERS'] ?? 1);
+const FAILOVERS = Number(process.env['FAILOVERS'] ?? 2);
 
 const LONG = { timeout: 600_000 };
 
@@ -23,7 +25,7 @@ interface Listed {
   readonly standby: { readonly hostname?: string; readonly at?: string };
 }
 
-requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite: true, restic: true })(
+requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite: true, browser: true, restic: true })(
   'a project with PostgreSQL, MariaDB, SQLite and uploads, and without labels or backups',
   () => {
     const lab = useLab();
@@ -78,6 +80,25 @@ requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite
       expect(await succeed(execIn(database, wrong))).toBe('');
     }
 
+    /** Returns the time that the page has stated. */
+    async function pressButton(hostname = ''): Promise<number> {
+      await using browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
+      const page = await browser.newPage(devices['Pixel 5']);
+      await page.goto(await serveDashboard(lab, site.controlSocket));
+      await page.getByRole('button', { name: `Continue shop on ${hostname}` }).tap();
+      const step = await page.getByText(`shop_pg on ${hostname} gets its standby copy`).innerText();
+      expect(await page.evaluate('document.documentElement.scrollWidth <= innerWidth')).toBe(true);
+      await page.locator('dialog button.main[aria-disabled=false]').tap();
+      await page.locator('dialog').waitFor({ state: 'hidden' });
+      return Date.parse(/of (.* UTC)/.exec(step)?.[1] ?? '');
+    }
+
+    /** Returns the time that the command has stated. */
+    async function paste(command = ''): Promise<number> {
+      const said = await succeed([...words(command), '--yes']);
+      return Date.parse(/shop_pg is restored on \w+, as of (\S+)/.exec(said)?.[1] ?? '');
+    }
+
     beforeAll(async () => {
       site = await Site.start(lab, () => 0);
       await site.writer[Symbol.asyncDispose]();
@@ -98,7 +119,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite
         const before = await Promise.all(DATABASES.map((database) => rowsBefore(database, beganMs)));
         const said = await succeed(words(`node drain ${home} --move-data --yes`));
         expect(said).toContain(`swarmctl node activate ${home}`);
-        expect(said.match(/the outage lasted/g), said).toHaveLength(1);
+        expect(said.match(/moved to/g), said).toHaveLength(1);
         await succeed(words(`node activate ${home}`));
         await untilWriting();
         for (const [at, database] of DATABASES.entries()) {
@@ -108,12 +129,11 @@ requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite
         for (const one of await volumes())
           expect(one).toMatchObject({ hostname: standby.hostname, standby: { hostname: home } });
         expect(await succeed(words('data ls'))).not.toMatch(/outdated|swarmkit-/);
-        process.stdout.write(`drain: ${/the outage lasted.*/.exec(said)?.[0]}\n`);
       }
     });
 
     it.each(Array.from({ length: FAILOVERS }, (_, at) => at + 1))(
-      'is served again by the command in the alert, after its server has lost its power (%i)',
+      "is served again by the alert's command or the dashboard's button, after its server has lost its power (%i)",
       LONG,
       async (number) => {
         const { host, received } = await startReceiver(() => 200, site.network.address);
@@ -134,12 +154,13 @@ requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite
         );
         expect(alert()).toMatch(remedy);
         const beganMs = Date.now();
-        const said = await succeed([...words(remedy.exec(alert() ?? '')?.[1] ?? ''), '--yes']);
+        const statedMs = await (number % 2 === 1
+          ? paste(remedy.exec(alert() ?? '')?.[1])
+          : pressButton(standby.hostname));
         await untilWriting();
         process.stdout.write(`failover ${number}: all three write again after ${Date.now() - beganMs} ms\n`);
         await site.boot(home);
 
-        const statedMs = Date.parse(/shop_pg is restored on \w+, as of (\S+)/.exec(said)?.[1] ?? '');
         expect(statedMs).toBeGreaterThanOrEqual(Date.parse(standby.at ?? '') - 1_000);
         for (const [at, database] of DATABASES.entries()) {
           // A row was acknowledged before the next one began.

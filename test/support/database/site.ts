@@ -77,6 +77,10 @@ export class Site implements Stage {
     return this.workers.map(({ docker }) => docker);
   }
 
+  get controlSocket(): string {
+    return this.manager.swarmd.controlSocket;
+  }
+
   get written(): readonly string[] {
     return this.writer.volumes;
   }
