@@ -24,6 +24,7 @@ it.each([
   await swarm.succeed(`stack deploy ${stack} --adopt --yes --file ${swarm.checkOut(checkoutOf(), directory)}`);
   expect(states()).toEqual([]);
   await swarm.succeed('data move app0_pg app0_uploads --to w3');
+  expect(swarm.files(node, 'app0_pg')).toContain('row');
   for (const volume of ['app0_pg', 'app0_uploads', `${stack}_folder.conf`]) swarm.files('w3', volume)?.push('later');
   await swarm.succeed(`stack rm ${stack} --to-compose --yes`);
   await swarm.composeUp(node);

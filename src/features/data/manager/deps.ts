@@ -17,7 +17,7 @@ export interface AdoptedVolumes {
    * The id of the Compose project's node, if the stack has taken over a volume with this name or these labels. Other
    * nodes may have an unrelated volume of the same name.
    */
-  nodeOf(tx: ReadTransaction, stack: string, volume: NodeVolume): string | undefined;
+  nodeOf(tx: ReadTransaction, stack: string, volume: Pick<NodeVolume, 'name' | 'labels'>): string | undefined;
   /**
    * Refuses to move a volume to another node while a takeover may still be reverted, and so start Compose on its files.
    */

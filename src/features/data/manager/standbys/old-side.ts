@@ -1,9 +1,10 @@
 // After a move, the files that it has left are one instant of the volumes. So they become the standbys, and no copy is due.
-import { CopyRole, StandbyOrder_Step, type DataRecord } from '../../../../api/index.js';
+import { CopyRole, StandbyOrder_Step, type Copy, type DataRecord } from '../../../../api/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import {
   copyAt,
   dataRecord,
+  DIRECTORY_LABEL,
   isWithinLimits,
   mayKeepStandby,
   serverImageOf,
@@ -34,7 +35,8 @@ export async function makeOldSideStandby(
   const { volume, nodeId } = from;
   const record = deps.store.view((tx) => dataRecord(tx, volume));
   const left = record && copyAt(record, { nodeId, name: volume });
-  if (record === undefined || left?.directory !== '' || !deps.store.view((tx) => isDue(tx, record, pair))) return;
+  if (record === undefined || left === undefined) return;
+  if (deps.store.view((tx) => !isDue(tx, record, pair) || isWhereComposeLooks(tx, record, left, pair, deps))) return;
   await from.stamp(to.nodeName, left.departure);
   if ((await from.ask({ case: 'findChanges', value: true })).isChanged !== false) return;
   // The list is changed first, so that it never offers files which are partly gone.
@@ -47,6 +49,18 @@ export async function makeOldSideStandby(
   await changeRecords(deps, [record], (now) =>
     withCopy(now, copyAt(now, { nodeId, name: standbyName(volume) }), { role: CopyRole.STANDBY }),
   );
+}
+
+/** Such a copy keeps its name and its stamp. Otherwise `docker compose up` would start a database on an empty volume. */
+function isWhereComposeLooks(
+  tx: ReadTransaction,
+  { stack }: DataRecord,
+  left: Copy,
+  { source: { labels } }: CopyPair,
+  { adopted }: DataDeps,
+): boolean {
+  const hasFolder = left.directory !== '' || labels[DIRECTORY_LABEL]?.startsWith('/') === true;
+  return hasFolder || adopted?.nodeOf(tx, stack, { name: left.name, labels }) === left.nodeId;
 }
 
 function isDue(tx: ReadTransaction, record: DataRecord, { from, source }: CopyPair): boolean {
