@@ -20,7 +20,7 @@ import { SentList } from './sent-list.js';
 const { SERVICE, PROJECT, DELETION } = FileConflict_Kept;
 
 /** The directory lies in the volume, so moves and backups carry it. A random suffix hides it from a site's visitors. */
-const PREFIX = '.swarmkit-kept-';
+export const KEPT_PREFIX = '.swarmkit-kept-';
 
 const RECORD = /^([\da-f]{10})\.json$/;
 const RECORD_BYTES_MAX = 8192;
@@ -61,8 +61,8 @@ export class KeptVersions implements AsyncDisposable {
   ) {}
 
   static async of(root: OpenFolder, nowMs: number): Promise<KeptVersions> {
-    const name = (await root.names()).find((one) => one.startsWith(PREFIX));
-    const versions = new KeptVersions(root, name ?? PREFIX + randomBytes(12).toString('hex'), nowMs);
+    const name = (await root.names()).find((one) => one.startsWith(KEPT_PREFIX));
+    const versions = new KeptVersions(root, name ?? KEPT_PREFIX + randomBytes(12).toString('hex'), nowMs);
     if (name === undefined) return versions;
     const folder = await versions.#open();
     for (const one of await folder.names()) {

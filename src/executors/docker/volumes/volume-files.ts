@@ -7,6 +7,8 @@ import type { Measurement } from '../../../agent/exec/index.js';
 import { Code, errorText, isSwarmError, SwarmError } from '../../../base/index.js';
 import { dataBytesOf, isOnReliableFileSystem, SECTOR_BYTES } from '../../../platform/changed-files/holes.js';
 import { shownPath } from '../../../platform/changed-files/paths.js';
+import { OpenFolder, unlessMissing } from '../../../platform/project-folders/open-folder.js';
+import { sentPathsIn } from '../../../platform/project-folders/sent-paths.js';
 
 /** Files that are looked at together. More would keep other users of the thread pool waiting. */
 const BATCH_FILES = 32;
@@ -118,15 +120,18 @@ export async function fingerprintFiles(root: string, signal: AbortSignal): Promi
 }
 
 /**
- * Whether a file was written or added after that time; undefined if one cannot be listed. A new owner does not count,
- * because many images run `chown -R` at every start. Nor does a lock file that has come and gone.
+ * Whether a service has written or added a file after that time; undefined if one cannot be listed. A new owner does
+ * not count, because many images run `chown -R` at every start. Nor does a lock file that has come and gone.
  */
 export async function hasNewerFile(root: string, sinceMs: number, signal: AbortSignal): Promise<boolean | undefined> {
+  await using folder = await OpenFolder.at(root).catch(unlessMissing);
+  if (folder === undefined) return undefined;
+  const isSent = await sentPathsIn(folder);
   try {
-    for await (const { stats } of walkFiles(root, { isInUse: true }, signal)) {
+    for await (const { path, stats } of walkFiles(root, { isInUse: true }, signal)) {
       // Programs can set `mtime` to any time, but not the other two.
       const isNewer = stats.ctimeMs > sinceMs && Math.max(stats.mtimeMs, stats.birthtimeMs) > sinceMs;
-      if (stats.isFile() && isNewer) return true;
+      if (stats.isFile() && isNewer && !(await isSent(path.slice(1)))) return true;
     }
   } catch (error) {
     if (isSwarmError(error, Code.DATA_LOSS)) return undefined;

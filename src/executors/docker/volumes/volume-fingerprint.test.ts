@@ -11,9 +11,12 @@ import {
 import { tmpdir } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { NEVER } from '../../../base/index.js';
+import { packed } from '../../../features/data/model/sent-files.js';
+import { OpenFolder } from '../../../platform/project-folders/open-folder.js';
+import { renewFiles } from '../../../platform/project-folders/renew-files.js';
 import { fingerprintFiles, hasNewerFile } from './volume-files.js';
 
 /** The times of files advance with the ticks of the kernel. */
@@ -66,4 +69,36 @@ it.each<[string, (file: string) => unknown, boolean]>([
   await setTimeout(TICK_MS);
   use(`${root}/table`);
   expect(await hasNewerFile(root, sinceMs, NEVER)).toBe(isNewer);
+});
+
+it('does not take the files that a deployment sends for the mark of a new version', async () => {
+  const directory = mkdtempSync(`${tmpdir()}/sent-`);
+  const flush = vi.spyOn(OpenFolder.prototype, 'flush').mockResolvedValue();
+  onTestFinished(() => {
+    flush.mockRestore();
+    rmSync(directory, { recursive: true });
+  });
+  await using root = await OpenFolder.at(directory);
+  const send = async (text: string): Promise<void> => {
+    const facts = {
+      kind: 'file',
+      mode: 0o644,
+      isTracked: true,
+      size: text.length,
+      read: () => Buffer.from(text),
+    } as const;
+    const files = ['conf/app.ini', 'edited'].map((path) => ({ ...facts, path }));
+    const usual = { base: { uid: 0, gid: 0 }, isBound: false, isUnwritten: false, mounted: [], nowMs: 0 };
+    const renewal = { ...usual, root, seed: () => undefined, isNewer: async () => true };
+    await renewFiles(packed(files, 2 ** 20) as Uint8Array, renewal);
+  };
+  await send('first');
+  writeFileSync(`${directory}/edited`, 'by the old version');
+  await setTimeout(TICK_MS);
+  const sinceMs = Date.now();
+  await setTimeout(TICK_MS);
+  await send('second');
+  expect(await hasNewerFile(directory, sinceMs, NEVER)).toBe(false);
+  writeFileSync(`${directory}/conf/app.ini`, 'converted');
+  expect(await hasNewerFile(directory, sinceMs, NEVER)).toBe(true);
 });
