@@ -100,11 +100,37 @@ describe('going back is unsafe', () => {
     expect(await running()).not.toContain('db:1');
   });
 
+  it('if the task that has changed them was rejected since', async () => {
+    await run('node update w1 --label-add zone=north', 'image late start=30s unhealthy');
+    await release('db db:1 volume=pg', 'web web:1');
+    await run('declare db db:2 volume=pg zone=north', 'declare web late', 'deploy --detach', 'advance 20s');
+    await run('node update w1 --label-rm zone');
+    expect(await running()).not.toContain('db:1');
+    expect(await dialogue.answer('stack follow shop')).toContain('has changed files in volume pg');
+  });
+
+  it.for(['sick', 'absent'])(
+    'if the deployment before has changed them, and this one has the image %s',
+    async (bad) => {
+      await run('image absent missing');
+      await release('db db:1 volume=pg');
+      await release('db crash volume=pg');
+      expect(await release(`db ${bad} volume=pg`)).toContain('has changed files in volume pg');
+      expect(await running()).not.toContain('db:1');
+    },
+  );
+
   it('if the user has accepted that a new database server fails until its restore', async () => {
     const mount = 'volume=pg:/var/lib/postgresql/data';
     await release(`db postgres:17 ${mount}`);
     await run('image postgres:18 start=3s unhealthy', 'declare db postgres:18 volume=pg:/var/lib/postgresql');
     expect(await dialogue.answer('deploy --lose PRINTED')).toContain('not rolled back: the deployment has changed');
+  });
+
+  it('but not if the new task has only waited for its turn', async () => {
+    await run('image db:2 pull=5m');
+    await release('db db:1 volume=pg', 'web web:1');
+    expect(await release('db db:2 volume=pg', 'web crash')).toContain('shop is back on revision 1.');
   });
 
   it('but not if it has left them alone', async () => {

@@ -117,7 +117,10 @@ function serviceItem(
     task: {
       runtime: { case: 'container', value: container },
       placement: {
-        constraints: given.has('on') ? [`node.hostname==${given.get('on')}`] : [],
+        constraints: [
+          ...(given.has('on') ? [`node.hostname==${given.get('on')}`] : []),
+          ...(given.has('zone') ? [`node.labels.zone==${given.get('zone')}`] : []),
+        ],
         maxReplicas: BigInt(given.get('per-node') ?? 0),
       },
       ...(isOnce ? { restart: { condition: RestartPolicy_RestartCondition.NONE } } : {}),

@@ -200,7 +200,7 @@ export class ServiceWorld {
   /** Adds a node and starts its agent. */
   async addNode(name: string, labels: Readonly<Record<string, string>>, offer: Partial<Resources>): Promise<void> {
     const executor = new SimExecutor(
-      { hostname: name, script: (...given) => this.script(...given) },
+      { hostname: name, containerStatus: true, script: (...given) => this.script(...given) },
       { clock: this.clock },
     );
     executor.intercept = (controller) => this.#given.add(`${name} ${controller.task.id}`);

@@ -3,7 +3,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
 import { pausesOnFailure, revisionsOf, servicesOfStack } from '../../stacks/model/index.js';
 import { rollbackChanges } from './history/stack-rollback.js';
-import { whyUnsafe } from './history/unsafe-rollback.js';
+import { intend, whyUnsafe } from './history/unsafe-rollback.js';
 
 /** Whether the swarm would roll the deployment back by itself if it failed now, without having to ask a node. */
 export function mayGoBack(tx: ReadTransaction, deployment: Deployment): boolean {
@@ -11,5 +11,5 @@ export function mayGoBack(tx: ReadTransaction, deployment: Deployment): boolean 
   if (target === undefined || isHeld(tx.find('cluster', by.all())[0])) return false;
   const plan = rollbackChanges(target, servicesOfStack(tx, deployment.stack));
   if (plan.changed.some(({ now }) => pausesOnFailure(now))) return false;
-  return whyUnsafe({ tx, failed: deployment, target, plan }, { changed: new Map(), losses: [] }) === undefined;
+  return whyUnsafe(intend(tx, deployment, target, plan), { changed: new Map(), losses: [] }) === undefined;
 }

@@ -37,7 +37,7 @@ import {
 } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
-import { keepsMigration, whyUnsafe, type IntendedRollback, type NodeAnswers } from './unsafe-rollback.js';
+import { intend, keepsMigration, whyUnsafe, type IntendedRollback, type NodeAnswers } from './unsafe-rollback.js';
 
 /**
  * The inputs for one run of the reconciler (`stacks.ts`) over one stack. The exported functions below are its steps.
@@ -145,7 +145,7 @@ export function intendedRollback(tx: ReadTransaction, pass: StackPass, name: str
   const failed = unhandledFailureOf(view, name);
   const remedy = failed && remedyFor(view, failed);
   if (failed === undefined || remedy?.kind !== 'go-back') return undefined;
-  return { ...remedy, tx, failed: deploymentThatChanged(view, failed) };
+  return intend(tx, deploymentThatChanged(view, failed), remedy.target, remedy.plan);
 }
 
 /**
@@ -177,7 +177,7 @@ export function rollBackFailedUpdate(
   }
   const { target } = remedy;
   const plan = withoutLosses(tx, stack, remedy.plan);
-  const intended = { tx, failed: deploymentThatChanged(view, failed), target, plan };
+  const intended = intend(tx, deploymentThatChanged(view, failed), target, plan);
   const unsafe = whyUnsafe(intended, answers);
   if (unsafe !== undefined) throw new RollbackRefused(unsafe);
   const wentBack = {

@@ -1,8 +1,8 @@
 // When an automatic rollback would start the old version on data that it may not understand.
 import {
-  containerOfSpec,
   createdMs,
   hasFailed,
+  imageOfSpec,
   isComplete,
   isJob,
   minuteText,
@@ -23,6 +23,7 @@ import { isOfCurrentVersion, sameProgram } from '../../../../specs/task-dirty.js
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { lastBackups } from '../../../backups/model/backup-records.js';
 import {
+  byLastUse,
   dataOfTask,
   localVolumesOf,
   mountsOfVolume,
@@ -31,7 +32,14 @@ import {
   type ChangeQuestion,
 } from '../../../data/model/index.js';
 import { isDoubtful } from '../../../proxy/model/evidence.js';
-import { servicesIn, servicesOfStack, taskDigest, type StackRevision } from '../../../stacks/model/index.js';
+import {
+  deploymentsOf,
+  revisionsOf,
+  servicesIn,
+  servicesOfStack,
+  taskDigest,
+  type StackRevision,
+} from '../../../stacks/model/index.js';
 import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
 import type { RollbackChanges } from './stack-revision.js';
 
@@ -40,7 +48,7 @@ export interface IntendedRollback {
   readonly tx: ReadTransaction;
   readonly failed: Deployment;
   readonly target: StackRevision;
-  readonly plan: RollbackChanges;
+  readonly restored: readonly Restored[];
 }
 
 /** By volume: whether its files have changed. A volume is missing if its node could not tell. */
@@ -61,9 +69,26 @@ interface Restored {
   readonly entry: DeployedService | undefined;
 }
 
+export function intend(
+  tx: ReadTransaction,
+  failed: Deployment,
+  target: StackRevision,
+  { changed }: RollbackChanges,
+): IntendedRollback {
+  const restored = changed
+    .filter(({ earlier, now }) => !sameProgram(earlier.spec?.task, now.spec?.task))
+    .map(({ earlier, now }) => ({
+      earlier,
+      now,
+      tasks: tx.find('task', by.service(now.id)),
+      entry: entryIn(failed, now),
+    }));
+  return { tx, failed, target, restored };
+}
+
 /** What nodes must be asked before {@link whyUnsafe} can allow the rollback. */
 export function questionsAbout(rollback: IntendedRollback): readonly ChangeQuestion[] {
-  return restoredBy(rollback).flatMap((restored) => volumesOfNewImage(rollback.tx, restored));
+  return rollback.restored.flatMap((restored) => volumesOfNewImage(rollback, restored));
 }
 
 /** Why the old version must not come back by itself; undefined if it may. */
@@ -71,9 +96,11 @@ export function whyUnsafe(rollback: IntendedRollback, { changed, losses }: NodeA
   const { tx, failed } = rollback;
   const [loss] = unnamedLosses(losses, []);
   if (loss !== undefined) return `only a user can accept a loss: ${loss.text}`;
-  for (const restored of restoredBy(rollback)) {
+  for (const restored of rollback.restored) {
     const why =
-      whyMeant(failed, restored) ?? whyUnfitForSchema(rollback, restored) ?? whyUnfitForFiles(tx, restored, changed);
+      whyMeant(failed, restored) ??
+      whyUnfitForSchema(rollback, restored) ??
+      whyUnfitForFiles(rollback, restored, changed);
     if (why !== undefined) return [why, ...backupNotes(tx, failed.stack)].join('; ');
   }
   return undefined;
@@ -81,18 +108,11 @@ export function whyUnsafe(rollback: IntendedRollback, { changed, losses }: NodeA
 
 /** Whether a job that a restored service waits for has completed with a new program. A rollback does not undo that. */
 export function keepsMigration(rollback: IntendedRollback): boolean {
-  return restoredBy(rollback).some(({ now }) => migrationRunsBefore(rollback, now).some(isComplete));
+  return rollback.restored.some(({ now }) => migrationRunsBefore(rollback, now).some(isComplete));
 }
 
-function restoredBy({ tx, failed, plan }: IntendedRollback): readonly Restored[] {
-  return plan.changed
-    .filter(({ earlier, now }) => !sameProgram(earlier.spec?.task, now.spec?.task))
-    .map(({ earlier, now }) => ({
-      earlier,
-      now,
-      tasks: tx.find('task', by.service(now.id)),
-      entry: failed.services.find(({ serviceId }) => serviceId === now.id),
-    }));
+function entryIn({ services }: Deployment, { id }: Service): DeployedService | undefined {
+  return services.find(({ serviceId }) => serviceId === id);
 }
 
 /** The upgrade of a database lets its new server fail on purpose, until the dump is restored. */
@@ -125,40 +145,58 @@ function migrationRunsBefore({ tx, target }: IntendedRollback, service: Service)
   );
   const isNew = (job: Service): boolean =>
     !servicesIn(target).some((old) => nameOf(old) === nameOf(job) && sameProgram(old.spec?.task, job.spec?.task));
-  return jobs
+  const runs = jobs
     .filter(isNew)
-    .flatMap((job) => tx.find('task', by.service(job.id)).filter((task) => isOfCurrentVersion(job, task)))
-    .filter(mayHaveRun)
-    .sort((a, b) => createdMs(a) - createdMs(b));
+    .flatMap((job) => tx.find('task', by.service(job.id)).filter((task) => isOfCurrentVersion(job, task)));
+  return startedAmong(runs).toSorted((a, b) => createdMs(a) - createdMs(b));
 }
 
-function whyUnfitForFiles(tx: ReadTransaction, restored: Restored, changed: ChangedFiles): string | undefined {
+function whyUnfitForFiles(rollback: IntendedRollback, restored: Restored, changed: ChangedFiles): string | undefined {
   const image = `the new image of ${nameOf(restored.now)}`;
-  for (const { volume } of volumesOfNewImage(tx, restored)) {
+  for (const { volume } of volumesOfNewImage(rollback, restored)) {
     if (changed.get(volume) === true) return `${image} has changed files in volume ${volume}`;
     if (!changed.has(volume)) return `${image} may have changed files in volume ${volume}: its node cannot tell`;
   }
   // Nodes are asked only about volumes.
   const served = servedFiles(restored.now.spec);
-  const hasOpenedPath = served?.isVolume === false && tasksOfNewImage(restored).length > 0;
+  const hasOpenedPath = served?.isVolume === false && useByNewImage(rollback, restored).tasks.length > 0;
   return hasOpenedPath ? `${image} may have changed the database in ${served.source}` : undefined;
 }
 
 /** The volumes that the new image has had to itself, so that it may have converted their files. */
-function volumesOfNewImage(tx: ReadTransaction, restored: Restored): readonly ChangeQuestion[] {
-  const { now, tasks, entry } = restored;
+function volumesOfNewImage(rollback: IntendedRollback, restored: Restored): readonly ChangeQuestion[] {
+  const { tx } = rollback;
+  const { now } = restored;
   const isShared = (volume: string): boolean =>
-    sharesData(now.spec?.annotations) || isSharedByReplicas(tasks, volume) || isUsedByOthers(tx, now, volume);
-  const records = new Set(tasksOfNewImage(restored).flatMap((task) => dataOfTask(tx, task)));
-  return [...records]
+    sharesData(now.spec?.annotations) || isSharedByReplicas(restored.tasks, volume) || isUsedByOthers(tx, now, volume);
+  const { tasks, sinceMs } = useByNewImage(rollback, restored);
+  return [...new Set(tasks.flatMap((task) => dataOfTask(tx, task)))]
     .filter(({ volume }) => mountsOfVolume(now, volume).length > 0 && !isShared(volume))
-    .map(({ volume, nodeId }) => ({ volume, nodeId, sinceMs: entry?.oldStoppedMs ?? 0 }));
+    .map(({ volume, nodeId }) => ({ volume, nodeId, sinceMs }));
 }
 
-function tasksOfNewImage({ earlier, now, tasks }: Restored): readonly Task[] {
-  const image = containerOfSpec(now.spec?.task)?.image;
-  if (image === containerOfSpec(earlier.spec?.task)?.image) return [];
-  return tasks.filter((task) => containerOfSpec(task.spec)?.image === image && mayHaveRun(task));
+/** The tasks whose mounts another image than the old one may have used, and the time when the old one left them. */
+function useByNewImage(rollback: IntendedRollback, restored: Restored) {
+  const { earlier, now, tasks, entry } = restored;
+  const image = imageOfSpec(now.spec?.task);
+  if (image === imageOfSpec(earlier.spec?.task)) return { tasks: [], sinceMs: 0 };
+  const skippedMs = skippedImageMs(rollback, restored);
+  // The tasks of a skipped version may have left the history.
+  if (skippedMs !== undefined) return { tasks, sinceMs: skippedMs };
+  const ofImage = tasks.filter(({ spec }) => imageOfSpec(spec) === image);
+  return { tasks: startedAmong(ofImage), sinceMs: entry?.oldStoppedMs ?? 0 };
+}
+
+/** When another image first took over, if that was in a deployment between the target and the failed one. */
+function skippedImageMs({ tx, failed, target }: IntendedRollback, { earlier, now }: Restored): number | undefined {
+  const hasOldImage = (one: Service): boolean =>
+    nameOf(one) === nameOf(earlier) && imageOfSpec(one.spec?.task) === imageOfSpec(earlier.spec?.task);
+  const harmless = revisionsOf(tx, failed.stack).filter((revision) => servicesIn(revision).some(hasOldImage));
+  return deploymentsOf(tx, failed.stack)
+    .filter(({ number, revision }) => revision > target.number && number < failed.number)
+    .filter(({ revision }) => !harmless.some(({ number }) => number === revision))
+    .map((deployment) => entryIn(deployment, now)?.oldStoppedMs ?? 0)
+    .find((stoppedMs) => stoppedMs > 0);
 }
 
 /** Old and new tasks have then had the files at the same time. */
@@ -177,11 +215,13 @@ function isUsedByOthers(tx: ReadTransaction, service: Service, volume: string): 
   );
 }
 
-/** A task that was stopped while it was held back has no container. */
-function mayHaveRun(task: Task): boolean {
-  const state = taskState(task);
-  if (state === TaskState.SHUTDOWN) return task.status?.runtimeStatus.case === 'container';
-  return state >= TaskState.STARTING && state !== TaskState.REJECTED;
+/** The tasks that may have run, without those that are held back, or were stopped before they had a container. */
+function startedAmong(tasks: readonly Task[]): readonly Task[] {
+  const isHeldBack = (task: Task): boolean =>
+    taskState(task) === TaskState.SHUTDOWN
+      ? task.status?.runtimeStatus.case !== 'container'
+      : taskState(task) < TaskState.STARTING && task.desiredState !== TaskState.RUNNING;
+  return byLastUse(tasks).filter((task) => !isHeldBack(task));
 }
 
 /** Going back by hand may need the backups of the stack's volumes. */
