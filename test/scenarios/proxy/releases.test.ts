@@ -83,7 +83,7 @@ async function begin(shop: Shop = {}) {
   };
   const script = (task: Task): SimScript => ({
     startMs: 1_000,
-    shutdownMs: 500,
+    shutdownMs: 1_000,
     ...(task.jobIteration && { runMs: 1_000 }),
     logs: ['TypeError in cart.js'],
     onStart: () => seen.started.push(`${task.serviceAnnotations?.name} ${imageOf(task.spec)}`),

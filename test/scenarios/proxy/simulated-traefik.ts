@@ -72,7 +72,9 @@ export class SimulatedTraefik {
         tx
           .find('service', by.all())
           .find(({ endpoint }) => endpoint?.virtualIps.some(({ addr }) => addr.startsWith(prefix)))?.id;
-      const others = running.filter((one) => one.serviceId === serviceId);
+      // A virtual address lets go of a task only while that stops.
+      const reached = all.some(hasAddress) ? running : all.filter((one) => taskState(one) === TaskState.RUNNING);
+      const others = reached.filter((one) => one.serviceId === serviceId);
       return running.find(hasAddress) ?? others[this.#turn % others.length];
     });
     return task === undefined ? { status: BAD_GATEWAY } : this.application(task, isCheck);

@@ -19,10 +19,8 @@ import {
   type Pace,
   type Random,
 } from '../../../../base/index.js';
-import { isLive } from '../../../../specs/replicas.js';
 import { isHalted } from '../../../../specs/stops.js';
 import {
-  by,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
@@ -45,7 +43,7 @@ import { factsOf } from './facts.js';
 import { startOldTask, stopOldTask } from './old-task.js';
 import { isSplit } from './shares.js';
 import { advance, newMemory, type Facts, type Progress } from './steps.js';
-import { failedTasks, isOfRelease, type Subject } from './tasks.js';
+import { failedTasks, isLeaving, isOfRelease, type Subject } from './tasks.js';
 
 const { START, WATCH, DOUBT, WITHDRAWN, OVER } = Release_Step;
 
@@ -209,8 +207,7 @@ function subjectOf(
   const isForced = release.step === WITHDRAWN && service.spec?.task?.forceUpdate !== release.forceUpdate;
   const isInForce = isOfRelease(release, service.spec?.task)
     ? !isRolledBack && !isForced
-    : release.step === WITHDRAWN &&
-      tx.find('task', by.service(serviceId)).some((task) => isLive(task) && isOfRelease(release, task.spec));
+    : isLeaving(tx, service, release);
   return isInForce ? { deployment, service, release } : undefined;
 }
 

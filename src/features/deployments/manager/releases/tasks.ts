@@ -1,6 +1,7 @@
 // The tasks of a service that has a release, and what they allow.
 import {
   isRunnable,
+  Release_Step,
   TaskState,
   taskState,
   type Deployment,
@@ -9,10 +10,11 @@ import {
   type Task,
   type TaskSpec,
 } from '../../../../api/index.js';
-import { replicaKey } from '../../../../specs/replicas.js';
+import { isLive, replicaKey } from '../../../../specs/replicas.js';
 import { replicaCountOf } from '../../../../specs/scaling.js';
 import { startsFirst } from '../../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
+import { runningTasks } from '../../../proxy/manager/index.js';
 import { enabledProxy, hasStickySessions, hostsOf } from '../../../proxy/model/index.js';
 import { countsTasks } from '../../../proxy/model/site-states.js';
 import { taskDigest } from '../../../stacks/model/index.js';
@@ -38,6 +40,15 @@ export function failedTasks(tx: ReadTransaction, { service, release }: Subject):
   return tx
     .find('task', by.service(service.id))
     .filter((task) => taskState(task) === TaskState.FAILED && isOfRelease(release, task.spec));
+}
+
+/**
+ * Whether a failed version still has tasks. Those that are stopping count too: once the release is over, the proxy may
+ * use the virtual address, which still leads to them.
+ */
+export function isLeaving(tx: ReadTransaction, { id }: Service, release: Release): boolean {
+  const tasks = [...tx.find('task', by.service(id)).filter(isLive), ...runningTasks(tx, id)];
+  return release.step === Release_Step.WITHDRAWN && tasks.some(({ spec }) => isOfRelease(release, spec));
 }
 
 /** For a global service, that is the number of its nodes. */
