@@ -1,0 +1,90 @@
+import { cp, readFile, writeFile } from 'node:fs/promises';
+
+import { expect } from 'vitest';
+
+import { importPostgres } from '../images/postgres-image.js';
+import { STEP_TIMEOUT_MS } from '../lab/journey.js';
+import type { Lab } from '../lab/lab.js';
+import { eventually } from '../networks/probes.js';
+import { REPOSITORY } from '../runner/repository.js';
+import { ask } from './proxy-clients.js';
+import { ProxyLab } from './proxy-lab.js';
+
+const EXAMPLE = `${REPOSITORY}/examples/shop`;
+const PAGE = 'www/cgi-bin/index.cgi';
+const PATIENTLY = { timeoutMs: STEP_TIMEOUT_MS };
+
+/** The example starts `psql` for each request. Above this many requests a second, its page leaves that out. */
+const DATABASE_RATE_MAX = 10;
+
+/** Shell commands that run before those of the example's scripts. */
+export interface Faults {
+  readonly page?: string;
+  readonly serve?: string;
+  readonly migrate?: string;
+}
+
+/** `examples/shop` behind the real proxy, with visitors and a pipeline that deploys it. */
+export class ReleasedShop {
+  private constructor(
+    readonly swarm: ProxyLab,
+    private readonly checkout: string,
+    private readonly requestsPerSecond: number,
+  ) {}
+
+  static async start(lab: Lab, requestsPerSecond: number): Promise<ReleasedShop> {
+    const checkout = lab.makeDirectory();
+    const swarm = await ProxyLab.start(lab, ['manager']);
+    await importPostgres('postgres:17', lab.makeDirectory(), [swarm.manager.docker]);
+    await swarm.docker('tag busybox busybox:musl');
+    await swarm.enable();
+    await cp(EXAMPLE, checkout, { recursive: true });
+    await writeFile(`${checkout}/.env`, 'DB_PASSWORD=sesame\nSHOP_DOMAIN=shop.test\n');
+    return new ReleasedShop(swarm, checkout, requestsPerSecond);
+  }
+
+  async deploy(version: number, replicas: number, { page = '', serve = '', migrate = '' }: Faults = {}) {
+    const { checkout, swarm } = this;
+    const withoutDatabase = this.requestsPerSecond > DATABASE_RATE_MAX ? 'psql() { :; }' : '';
+    const prefixes = { [PAGE]: `${withoutDatabase}\n${page}`, serve, migrate };
+    for (const [path, prefix] of Object.entries(prefixes)) {
+      const script = await readFile(`${EXAMPLE}/app/${path}`, 'utf8');
+      const changed = script.replace('shop 1', `shop ${version}`).replace('\n', () => `\n${prefix}\n`);
+      await writeFile(`${checkout}/app/${path}`, changed);
+    }
+    await writeFile(`${checkout}/compose.override.yaml`, `services: { web: { deploy: { replicas: ${replicas} } } }`);
+    const files = `--file ${checkout}/compose.yaml --file ${checkout}/compose.override.yaml`;
+    const { code, stdout, stderr } = await swarm.trySwarmctl(`stack deploy shop --yes ${files}`, PATIENTLY);
+    return { code, text: stdout + stderr };
+  }
+
+  /** Returns the result of the work, and how many requests have failed meanwhile. */
+  async underTraffic<T>(what: string, work: () => Promise<T>): Promise<readonly [T, number]> {
+    const statuses: Promise<number | undefined>[] = [];
+    const send = () =>
+      this.#visit().then(
+        ({ status }) => status,
+        () => undefined,
+      );
+    const timer = setInterval(() => statuses.push(send()), 1_000 / this.requestsPerSecond);
+    const result = await work().finally(() => clearInterval(timer));
+    const failed = (await Promise.all(statuses)).filter((status) => status !== 200).length;
+    process.stderr.write(`${what}: ${failed} of ${statuses.length} requests failed\n`);
+    return [result, failed];
+  }
+
+  async waitForRollback(): Promise<void> {
+    await eventually(async () => {
+      expect(await this.swarm.swarmctl('stack follow shop')).toContain('shop is rolled back');
+    }, PATIENTLY);
+  }
+
+  async expectOnly(version: number): Promise<void> {
+    for (let count = 0; count < 9; count++) expect((await this.#visit()).body).toContain(`shop ${version}\n`);
+  }
+
+  #visit() {
+    const { address } = this.swarm.manager.namespace;
+    return ask({ address, ca: '' }, 'https://shop.test', { rejectUnauthorized: false });
+  }
+}
