@@ -34,7 +34,7 @@ export type FindingCode =
   | 'clear-text' | 'encryption-ignored' | 'encryption-incompatible' | 'client-ip-lost' | 'port-held'
   | 'host-elsewhere' | 'host-locked' | 'certificate-missing'
   | 'proxy-behind' | 'host-refused' | 'host-unrouted'
-  | 'site-down' | 'replica-failing' | 'proxy-outdated'
+  | 'site-down' | 'site-errors' | 'replica-failing' | 'proxy-outdated'
   | 'path-closed' | 'path-mtu' | 'path-lossy' | 'way-closed' | 'firewall-bypassed' | 'ipv6-unfiltered';
 
 /** The id of the one finding that says how a service is doing. */

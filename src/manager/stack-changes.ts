@@ -1,6 +1,8 @@
 import {
   Deployment_Origin,
+  isLastUpdateRollback,
   msFromTimestamp,
+  nameOf,
   Restore_State,
   RestoreMode,
   stackOf,
@@ -56,10 +58,20 @@ export class StackChanges implements RecentChanges {
       text: described(deployment),
       endedMs: msFromTimestamp(deployment.endedAt) || atMs,
     };
-    const changes = [deployed, this.#restores.get(keyOf(service))].filter((change) => change !== undefined);
+    const changes = [deployed ?? updateOf(service, atMs), this.#restores.get(keyOf(service))].filter(
+      (change) => change !== undefined,
+    );
     const [last] = changes.sort((a, b) => b.endedMs - a.endedMs);
     return last !== undefined && atMs - last.endedMs <= RECENT_MS ? last.text : '';
   }
+}
+
+/** The last update of a service whose stack has no history. */
+function updateOf(service: Service, atMs: number): Change | undefined {
+  const { startedAt, completedAt } = service.updateStatus ?? {};
+  if (startedAt === undefined || msFromTimestamp(startedAt) > atMs + SLACK_MS) return undefined;
+  const text = `the ${isLastUpdateRollback(service) ? 'rollback' : 'update'} of ${nameOf(service)}`;
+  return { text, endedMs: msFromTimestamp(completedAt ?? startedAt) };
 }
 
 function keyOf({ id, spec }: Service): string {

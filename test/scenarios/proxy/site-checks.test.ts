@@ -132,6 +132,7 @@ const WRONG = { env: 'MODE=wrong' };
 const PAUSES = { 'com.swarmkit.stack.on-failure': 'pause' };
 const ROLLS_BACK = { 'com.swarmkit.stack.on-failure': 'rollback' };
 const DOWN = { code: 'site-down', what: 'https://shop.test answers 500' };
+const ERRORS = { code: 'site-errors', severity: 'warning', what: 'https://shop.test answers 500 to many requests' };
 const ended = (code: number, text: string | RegExp) => ({ code, err: expect.stringMatching(text) });
 
 it('reports no outage of a stopped site, nor after its start', async () => {
@@ -383,9 +384,9 @@ describe('a running site', () => {
     const { site, deploy, serve } = await begin();
     await deploy();
     expect(await serve(90, { 500: 50, 404: 50 })).toEqual([]);
-    expect(await serve(240, { 200: 2, 500: 50 })).toEqual([]);
+    expect(await serve(240, { 200: 2, 500: 50 })).toMatchObject([ERRORS]);
     site.status = () => 500;
-    expect(await serve(10, { 200: 2, 500: 50 })).toEqual([]);
+    expect(await serve(10, { 200: 2, 500: 50 })).toMatchObject([ERRORS]);
     site.status = () => 200;
     await serve(45, { 200: 20 });
     site.status = () => 500;

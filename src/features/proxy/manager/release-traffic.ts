@@ -74,6 +74,10 @@ export class ReleaseTraffic {
       for (const id of kept.keys()) if (!this.#ofServices.has(id)) kept.delete(id);
   }
 
+  isWatched(serviceId: string): boolean {
+    return this.#ofServices.has(serviceId);
+  }
+
   isCompared(serviceId: string): boolean {
     return this.#comparedIds.has(serviceId);
   }

@@ -19,15 +19,16 @@ import { answerText, statusText } from '../model/url-checks.js';
 const BAD_GATEWAY = 502;
 
 /**
- * The findings about sites that are down, replicas that fail their URL checks, and a proxy that cannot monitor sites.
+ * The findings about sites that are down or fail many requests, replicas that fail their URL checks, and a proxy that cannot monitor sites.
  */
 export function siteFindings(tx: ReadTransaction, nowMs: number): readonly Finding[] {
   if (enabledProxy(tx) === undefined) return [];
   if (!isMonitored(tx)) return [outdated(nowMs)];
-  const { outages, failingReplicas } = siteStates(tx);
+  const { outages, lastingErrors, failingReplicas } = siteStates(tx);
   const byTask = new Map(failingReplicas.map((replica) => [replica.taskId, replica]));
   return [
-    ...outages.flatMap((outage) => siteDown(tx, outage) ?? []),
+    ...outages.flatMap((outage) => siteFailing(tx, outage, true) ?? []),
+    ...lastingErrors.flatMap((errors) => siteFailing(tx, errors, false) ?? []),
     ...[...byTask.values()].flatMap((replica) => replicaFailing(tx, replica) ?? []),
   ];
 }
@@ -55,7 +56,7 @@ export function countersNote(
   return `Requests on ${listOf(names)} are not counted. Upgrade swarmd there, and run: swarmctl service update ${PROXY_NAME} --force`;
 }
 
-function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
+function siteFailing(tx: ReadTransaction, outage: Outage, isDown: boolean): Finding | undefined {
   const { serviceId, routeIds, status, since, change, log, taskId } = outage;
   const service = tx.get('service', serviceId);
   const settings = enabledProxy(tx);
@@ -73,15 +74,15 @@ function siteDown(tx: ReadTransaction, outage: Outage): Finding | undefined {
   const start = minuteText(sinceMs);
   return {
     id: `site:${name}`,
-    severity: 'critical',
-    code: 'site-down',
+    severity: isDown ? 'critical' : 'warning',
+    code: isDown ? 'site-down' : 'site-errors',
     subject: name,
-    what: answerText({ url: urlOf(host, settings), status }) + others,
-    why: `${name} runs, but its requests have failed since ${start}${change && `, after ${change}`}${log}`,
+    what: answerText({ url: urlOf(host, settings), status }) + (isDown ? '' : ' to many requests') + others,
+    why: `${name} runs, but ${isDown ? 'its requests' : 'a tenth of its requests or more'} have failed since ${start}${change && `, after ${change}`}${log}`,
     ...remedy(
       'check the services that it needs, and read its log:',
       argv`swarmctl service logs ${name}`,
-      `if only this page fails, set another path with the label ${CHECK_LABEL}`,
+      isDown ? `if only this page fails, set another path with the label ${CHECK_LABEL}` : undefined,
     ),
     sinceMs,
     serviceId,

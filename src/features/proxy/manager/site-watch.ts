@@ -14,7 +14,7 @@ import {
   type TrafficReport,
   type UrlCheck,
 } from '../../../api/index.js';
-import { MINUTE_MS, runTogether, WakeUp, type Component } from '../../../base/index.js';
+import { instantOf, MINUTE_MS, runTogether, WakeUp, type Component } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
 import { uptimeMs } from '../../../specs/replicas.js';
 import { runReconciler, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
@@ -32,6 +32,9 @@ import { UrlChecker, type CheckerDeps } from './url-checker.js';
 import { UrlWaits } from './url-waits.js';
 
 const POLL_MS = 2_500;
+
+/** Errors are reported once they have been in doubt for this long. A new leader needs up to twice that to find them. */
+const LASTING_MS = MINUTE_MS;
 
 export type SiteDeps = ReconcilerDeps & OutageDeps & Omit<CheckerDeps, 'nodeIds'>;
 
@@ -158,11 +161,13 @@ export class SiteWatch implements Component {
       const stored = store.view(siteStates);
       const { down, ...results } = store.view((tx) => this.#examine(tx, [...sites.values()], stored));
       const failingReplicas = store.view((tx) => this.#examineReplicas(tx, [...sites.values()], stored));
+      const erring = store.view((tx) => this.#examineErrors(tx, [...sites.values()], stored, down));
       const states = {
         ...stored,
         ...results,
         failingReplicas,
         outages: await outagesOf(down, stored.outages, this.deps, signal),
+        lastingErrors: await outagesOf(erring, stored.lastingErrors, this.deps, signal),
       };
       if (!equals(SiteStatesSchema, states, stored)) await store.update((tx) => putSiteStates(tx, random, states));
     }
@@ -213,6 +218,32 @@ export class SiteWatch implements Component {
     const failed = sites.filter(({ id }) => found.failing.includes(id));
     const answers = new Map(failed.map((site) => [site.id, this.checker.answerOf(site)]));
     return { ...found, ...classifyFailures(stored, answers, nowMs) };
+  }
+
+  /** The sites that keep failing many requests, unless they are down or closed, or a release judges them. */
+  #examineErrors(tx: ReadTransaction, sites: readonly WatchedSite[], stored: SiteStates, down: readonly DownSite[]) {
+    const { nowMs, monotonicMs } = instantOf(this.deps.clock);
+    const isNewLeader = monotonicMs - this.#firstReportMs < 2 * LASTING_MS;
+    return sites.flatMap((site): readonly DownSite[] => {
+      const { id, service } = site;
+      const traffic = this.#traffic.get(id);
+      const known = stored.lastingErrors.find(({ routeIds }) => routeIds.includes(id));
+      const sinceMs = traffic?.doubtedSinceMs;
+      if (sinceMs === undefined && !(known && isNewLeader)) return [];
+      const { serverErrors, errorStatus } = sumOf(traffic?.minutes(RECENT_MINUTES, monotonicMs) ?? []);
+      const isExplained =
+        down.some((one) => one.site.service.id === service.id) ||
+        stored.inMaintenance.includes(id) ||
+        this.releases.isWatched(service.id) ||
+        runningTasks(tx, service.id).length === 0;
+      if (isExplained || (serverErrors === 0 && !isNewLeader)) {
+        traffic?.acquit();
+        return [];
+      }
+      const ageMs = monotonicMs - (sinceMs ?? monotonicMs);
+      const isLasting = ageMs >= LASTING_MS && (traffic?.window(monotonicMs).serverErrors ?? 0) > 0;
+      return known || isLasting ? [{ site, status: known?.status ?? errorStatus, sinceMs: nowMs - ageMs }] : [];
+    });
   }
 
   /** Checks each task of the sites that show errors, and returns the tasks that must get no more requests. */

@@ -1,6 +1,7 @@
 import { nameOf, type RequestCounts } from '../../../api/index.js';
 import { MINUTE_MS, SECOND_MS } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
+import { doubted, isInDoubt, NO_EVIDENCE } from '../model/evidence.js';
 import { DURATION_BOUNDS, noRequests, requestsIn, sumOf } from '../model/request-counts.js';
 import type { WatchedSite } from './watched-site.js';
 
@@ -12,6 +13,9 @@ export const WINDOW_MS = 35_000;
 
 /** The rate of requests is the higher one of these periods: the short one sees a rise, and the long one few requests. */
 const RATE_PERIODS_MS = [5_000, 30_000];
+
+/** Outside releases, doubt tests this share of errors against three times that. So it rises above about a tenth. */
+const TOLERATED_SHARE = 0.05;
 
 /** What one node has counted in the `periodMs` before `atMs`. */
 interface Report {
@@ -25,6 +29,8 @@ export class Traffic {
   #total = noRequests();
   readonly #minutes = new Map<number, RequestCounts>();
   #window: readonly Report[] = [];
+  #doubt = NO_EVIDENCE;
+  #doubtedSinceMs: number | undefined;
 
   add(counts: RequestCounts, atMs: number, periodMs: number): void {
     const minute = minuteOf(atMs);
@@ -32,6 +38,20 @@ export class Traffic {
     this.#minutes.set(minute, sumOf([this.#minutes.get(minute) ?? noRequests(), counts]));
     for (const old of this.#minutes.keys()) if (old <= minute - HISTORY_MINUTES) this.#minutes.delete(old);
     this.#window = [...this.#window.filter((report) => atMs - report.atMs < WINDOW_MS), { counts, atMs, periodMs }];
+    const sample = { requests: requestsIn(counts), bad: counts.serverErrors };
+    this.#doubt = doubted(this.#doubt, sample, TOLERATED_SHARE, atMs);
+    this.#doubtedSinceMs = isInDoubt(this.#doubt) ? (this.#doubtedSinceMs ?? atMs) : undefined;
+  }
+
+  /** Since when many requests have failed. Undefined if they do not. */
+  get doubtedSinceMs(): number | undefined {
+    return this.#doubtedSinceMs;
+  }
+
+  /** Drops the evidence of errors that something else explains. */
+  acquit(): void {
+    this.#doubt = NO_EVIDENCE;
+    this.#doubtedSinceMs = undefined;
   }
 
   window(nowMs: number): RequestCounts {
