@@ -64,7 +64,7 @@ export async function planStackRollback(action: Rollback, context: ActionContext
       ...kept.map((service) => `${nameOf(service)} ${prune ? 'is removed' : 'stays, although the revision lacks it'}`),
     ];
     const doubt =
-      target.state === 'failed' ? 'has failed' : target.hasRun ? 'has run only briefly' : 'has never run completely';
+      target.state === 'failed' ? 'has failed' : target.hasRun ? 'has run only briefly' : 'has not proven to work';
     const ids = lossIds(losses);
     const running = stack.deployments.filter((one) => !isFinished(one));
     return {

@@ -138,7 +138,7 @@ async function begin(shop: Shop = {}) {
   const reach = (step: Release_Step) => until(() => release()?.step === step);
   const findings = async () =>
     (await operated(cluster).findings(cluster.manager)).filter(({ code }) =>
-      /^(deployment|stack|release|replica)-/.test(code),
+      /^(deployment|stack|release|replica|update)-|^site-errors/.test(code),
     );
   const revisions = () => cluster.view((tx) => revisionsOf(tx, 'shop')).map(({ state }) => state);
   const failsAThird = (): Answer => (random.float() < 1 / 3 ? ERROR : GOOD);
@@ -296,6 +296,80 @@ it.each([
   app.ofNew = failsAThird;
   await pass(120_000);
   expect([images(), images('shop_worker')]).toEqual([times(replicas, 'web:1'), 'web:1']);
+});
+
+describe('a bad version that is replaced during its watch', () => {
+  async function doubted() {
+    const world = await begin({ rate: 3 });
+    await world.deploy('web:2');
+    await world.pass(60_000);
+    world.app.ofNew = (_task, isCheck) => (isCheck ? GOOD : world.failsAThird());
+    await world.reach(DOUBT);
+    return world;
+  }
+
+  it('is not good, and no way back', async () => {
+    const { app, deploy, run, images, revisions, pass } = await doubted();
+    app.ofNew = () => GOOD;
+    expect(await deploy('web:3')).toMatchObject({ code: 0 });
+    await pass(60_000);
+    expect(revisions()).toEqual(['good', 'new', 'good']);
+    await run('stack rollback shop --yes');
+    expect(images()).toBe('web:1');
+  });
+
+  it('is not what its successor is measured by', async () => {
+    const { submit, images, pass, release } = await doubted();
+    await submit('web:3');
+    expect(release()?.usual?.errorShare).toBe(0);
+    await pass(240_000);
+    expect([images(), images('shop_worker')]).toEqual(['web:1', 'web:1']);
+  });
+});
+
+it('calls a version good again when its doubt has ended', async () => {
+  const { app, deploy, pass, reach, revisions, failsAThird } = await begin();
+  await deploy('web:2');
+  await pass(60_000);
+  app.ofNew = failsAThird;
+  await reach(DOUBT);
+  app.ofNew = () => GOOD;
+  await pass(1_000);
+  expect(revisions()).toEqual(['good', 'new']);
+  await reach(WATCH);
+  await pass(10_000);
+  expect(revisions()).toEqual(['good', 'good']);
+});
+
+describe("with Docker's defaults", () => {
+  it('a bad update stays, is reported until its errors end, and is not good meanwhile', async () => {
+    const world = await begin({ managers: 3 });
+    const { app, run, pass, images, findings, revisions, failsAThird } = world;
+    app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+    expect(await run('service update shop_web --image web:2')).toMatchObject({ code: 0 });
+    await pass(120_000);
+    const reported = [{ code: 'site-errors', why: expect.stringContaining('after the deployment of shop') }];
+    expect(await findings()).toMatchObject(reported);
+    expect([images(), revisions()]).toEqual(['web:2', ['good', 'new']]);
+    await world.killLeader();
+    for (let look = 0; look < 8; look++) {
+      await pass(20_000);
+      expect(await findings()).toMatchObject(reported);
+    }
+    app.ofNew = () => GOOD;
+    await pass(60_000);
+    expect([await findings(), revisions()]).toEqual([[], ['good', 'good']]);
+  });
+
+  it('errors that begin long after an update are reported, and leave its revision good', async () => {
+    const { app, run, pass, findings, revisions, failsAThird } = await begin({ rate: 1 });
+    await run('service update shop_web --image web:2');
+    await pass(1_000_000);
+    app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+    await pass(180_000);
+    expect(await findings()).toMatchObject([{ code: 'site-errors' }]);
+    expect(revisions()).toEqual(['good', 'good']);
+  });
 });
 
 describe('with failure_action: pause', () => {

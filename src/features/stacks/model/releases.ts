@@ -10,11 +10,13 @@ import {
   type RequestTally,
   type Service,
 } from '../../../api/index.js';
-import { counted } from '../../../base/index.js';
+import { counted, MINUTE_MS } from '../../../base/index.js';
 import { taskDigest } from './stack-health.js';
 
 /** With fewer requests, even a version that fails every third one may have shown no error. */
 const JUDGED_REQUESTS_MIN = 20;
+
+export const WATCH_MS = 15 * MINUTE_MS;
 
 /** An entry whose new version takes over from a running one. */
 export type ReleasedService = DeployedService & { readonly release: Release };
@@ -37,6 +39,13 @@ export function releaseOfVersion(deployment: Deployment | undefined, service: Se
 
 export function hasReleaseFailed({ release }: DeployedService): boolean {
   return release !== undefined && release.failure !== Release_Symptom.NO_SYMPTOM;
+}
+
+/** Whether the watch sees a symptom that no outage of both versions explains, and that awaits its verdict. */
+export function isSuspect(release: Release | undefined): boolean {
+  if (release === undefined || release.haveBothFailed) return false;
+  const { step, unjudged } = release;
+  return step === Release_Step.DOUBT || (step === Release_Step.WATCH && unjudged !== Release_Symptom.NO_SYMPTOM);
 }
 
 /** Why a release has failed, such as `10 of 31 requests failed in the new version, 0 of 96 in the old`. */

@@ -41,6 +41,7 @@ import {
   type RollbackChanges,
   type RevisionMark,
 } from './stack-revision.js';
+import { suspectRevisions } from './suspect-revisions.js';
 
 /** A stack at one moment. */
 export interface StackView {
@@ -166,16 +167,15 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
 }
 
 /**
- * Judges the current revision by its services, tasks and URLs. Returns undefined if the revision's mark (`ran`, `good`
- * or `failed`) should stay as it is.
+ * Judges the current revision by its services, tasks and URLs. Returns undefined if the revision's mark should stay as it is.
  */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
-  const steps = releasesIn(view, services).map(({ step }) => step);
-  if (steps.includes(Release_Step.WITHDRAWN)) return 'failed';
+  if (releasesIn(view, services).some(({ step }) => step === Release_Step.WITHDRAWN)) return 'failed';
   if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
+  if (suspectRevisions(view).length > 0) return 'new';
   // A good revision stays good here: nothing has crashed, so missing tasks have only lost their node, which is not the
   // revision's fault. While a failed update awaits a decision, the revision's mark does not change either.
   if (current?.state === 'good' || latest.stackStatus.services.some(hasUnhandledFailure)) return undefined;
@@ -183,7 +183,7 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (leastMs < 0) return undefined;
   if (urlFailure === 'never-worked') return 'ran';
   const awaitsUrls = isSingleRequest(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
-  if (awaitsUrls || steps.includes(Release_Step.DOUBT)) return 'ran';
+  if (awaitsUrls) return 'ran';
   // A service that has crashed under an earlier revision has yet to prove that it has recovered.
   if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));

@@ -48,8 +48,9 @@ export const REVISIONS_BYTES_MAX = 256 * 2 ** 10;
 
 /**
  * What is known of a revision: its services have all run (`ran`), have also stayed healthy (`good`), or have `failed`.
+ * One under suspicion is `new` again.
  */
-export type RevisionMark = 'ran' | 'good' | 'failed';
+export type RevisionMark = RevisionState | 'ran';
 
 /** What a rollback to a revision changes. */
 export interface RollbackChanges {
@@ -102,6 +103,14 @@ export function matchesServices(revision: StackRevision, services: readonly Serv
 /** The same, but it does not count that somebody has scaled services, then or now. */
 export function matchesVersion(revision: StackRevision, services: readonly Service[]): boolean {
   return areSameServices(servicesIn(revision).map(unscaled), services.map(unscaled));
+}
+
+/** The newest revisions, as far as they differ from the stack's services only by scaling. */
+export function revisionsOfVersion(
+  revisions: readonly StackRevision[],
+  services: readonly Service[],
+): readonly StackRevision[] {
+  return revisions.slice(revisions.findLastIndex((revision) => !matchesVersion(revision, services)) + 1);
 }
 
 function areSameServices(recorded: readonly Service[], services: readonly Service[]): boolean {
@@ -164,7 +173,7 @@ export function recordRevision(
   return revisionFrom(tx.get('resource', resource.id) ?? resource);
 }
 
-/** Stores the revision's mark (`ran`, `good` or `failed`) in its labels, if it differs. */
+/** Stores the revision's mark in its labels, if it differs. */
 export function markRevision(tx: WriteTransaction, { resource }: StackRevision, mark: RevisionMark): void {
   const annotations = resource.annotations ?? create(AnnotationsSchema);
   const { [STACK_UNPROVEN_LABEL]: unproven, ...labels } = annotations.labels;

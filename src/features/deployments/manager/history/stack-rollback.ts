@@ -42,6 +42,7 @@ import {
   isSameService,
   markRevision,
   recordRevision,
+  revisionsOfVersion,
   type RollbackChanges,
 } from './stack-revision.js';
 
@@ -93,7 +94,7 @@ export function defaultTarget(
 
 /** The revision with which the stack got its current version. Later ones only scale it. */
 function beforeScaling(revisions: readonly StackRevision[], services: readonly Service[]): StackRevision | undefined {
-  const since = revisions.slice(revisions.findLastIndex((revision) => !matchesVersion(revision, services)) + 1);
+  const since = revisionsOfVersion(revisions, services);
   return since.findLast(({ from }) => from !== undefined) ?? since[0];
 }
 

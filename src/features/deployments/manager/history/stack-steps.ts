@@ -37,6 +37,7 @@ import {
 } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
+import { suspectRevisions } from './suspect-revisions.js';
 import { intend, keepsMigration, whyUnsafe, type IntendedRollback, type NodeAnswers } from './unsafe-rollback.js';
 
 /**
@@ -77,7 +78,9 @@ export function recordUpdates(
     hasUnhandledFailure(one) && !pass.settings.goesBack && !goesBackByDefault(view, one);
   const latest = withFailuresHandled(view.latest, isLeftAsItIs);
   storeLatest(tx, pass.deps.random, latest);
-  if (view.current !== undefined && markFor(view) === 'failed') markRevision(tx, view.current, 'failed');
+  const mark = view.current && markFor(view);
+  if (view.current !== undefined && mark === 'failed') markRevision(tx, view.current, mark);
+  if (mark === 'new') for (const revision of suspectRevisions(view)) markRevision(tx, revision, mark);
   for (const revision of revisionsOfFailedReleases(view)) markRevision(tx, revision, 'failed');
   return {
     failed: latest.stackStatus.services.filter(hasUnhandledFailure).map(({ name }) => name),

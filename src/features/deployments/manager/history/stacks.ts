@@ -25,6 +25,7 @@ import {
   deploymentsOf,
   hasReleaseFailed,
   isFinished,
+  isSuspect,
   Quiet,
   QUIET_MS,
   releasedServices,
@@ -36,6 +37,7 @@ import {
 } from '../../../stacks/model/index.js';
 import type { Acts, AutomationDeps } from '../../../automation/manager/index.js';
 import { isHeld } from '../../../automation/model/index.js';
+import { SITES_KIND } from '../../../proxy/model/site-states.js';
 import type { NodeQuestions, RollbackDeps } from '../deps.js';
 import { RollbackRefused } from './stack-rollback.js';
 import {
@@ -110,7 +112,7 @@ class StackReconciler implements Reconciler {
 
   readonly filter = (event: ObjectEvent): boolean => {
     if (event.table === 'task') return this.#dueMs.size > 0 && taskState(event.object) === TaskState.FAILED;
-    if (event.table === 'resource') return event.kind !== 'remove' && hasNewState(event);
+    if (event.table === 'resource') return event.kind !== 'remove' && (isAboutSites(event) || hasNewState(event));
     // Ignore removals of secrets and configs: the swarm removes their old versions by itself, and that is no
     // deployment.
     if (event.table !== 'service') return event.kind !== 'remove';
@@ -123,7 +125,7 @@ class StackReconciler implements Reconciler {
   observe(event: ObjectEvent): void {
     const monotonicMs = this.deps.clock.monotonicMs();
     this.#quiet.observe(event, monotonicMs);
-    if (event.table === 'cluster') {
+    if (event.table === 'cluster' || isAboutSites(event)) {
       for (const stack of this.#dueMs.keys()) this.#schedule(stack, 0);
     } else if (event.table === 'resource') {
       this.#schedule(stackOf(event.object), 0, true);
@@ -235,10 +237,18 @@ class StackReconciler implements Reconciler {
   }
 }
 
-/** Whether a deployment has begun, has written all its items to the store, has ended, or has a release that has failed. */
+function isAboutSites({ table, object }: ObjectEvent): boolean {
+  return table === 'resource' && object.kind === SITES_KIND.name;
+}
+
+/** Whether a deployment has begun, has written all its items, or has ended, or one of its releases is in trouble. */
 function hasNewState(event: ObjectEvent & { readonly table: 'resource' }): boolean {
   const before = event.kind === 'update' ? deploymentIn(event.oldObject) : undefined;
   const after = deploymentIn(event.object);
   const failures = (one: Deployment | undefined): number => releasedServices(one).filter(hasReleaseFailed).length;
-  return after?.state !== before?.state || failures(after) !== failures(before);
+  const isDoubted = (one: Deployment | undefined): boolean =>
+    releasedServices(one).some(({ release }) => isSuspect(release));
+  return (
+    after?.state !== before?.state || failures(after) !== failures(before) || isDoubted(after) !== isDoubted(before)
+  );
 }

@@ -42,14 +42,20 @@ export type Traffic = Pick<ReleaseTraffic, 'requestsPerSecond' | 'lastHour' | 't
  */
 export function withReleases(tx: ReadTransaction, deployment: Deployment, traffic: Traffic | undefined): Deployment {
   if (deployment.origin !== Deployment_Origin.DEPLOY) return deployment;
-  const repeated = repeatedDeployment(tx, deployment);
+  const before = releasingDeployment(
+    deploymentsOf(tx, deployment.stack).filter((one) => one.number < deployment.number),
+  );
+  const replaced = new Map(releasedServices(before).map(({ serviceId, release }) => [serviceId, release]));
+  const repeated = before && isUnchangedSince(tx, before) ? before : undefined;
   const earlier = new Map(releasedServices(repeated).map((entry) => [entry.serviceId, entry]));
   const services = deployment.services.map((entry) => {
     const service = tx.get('service', entry.serviceId);
     if (service === undefined) return entry;
     const { release: last, oldDigest = '' } = earlier.get(service.id) ?? {};
     const isWatched = last?.step === Release_Step.WATCH || last?.step === Release_Step.DOUBT;
-    const begun = isWatched ? undefined : releaseOf(tx, service, deployment, traffic);
+    const begun = isWatched
+      ? undefined
+      : releaseOf(tx, service, { entries: deployment.services, replaced: replaced.get(service.id), traffic });
     if (begun !== undefined) return { ...entry, release: begun };
     return isWatched || last?.step === Release_Step.WITHDRAWN ? { ...entry, release: last, oldDigest } : entry;
   });
@@ -57,20 +63,26 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
   return { ...deployment, services, wayBack: repeated.wayBack, wayBackPrunes: repeated.wayBackPrunes };
 }
 
-/** The deployment before, if nothing but scaling has changed the stack since. */
-function repeatedDeployment(tx: ReadTransaction, { stack, number }: Deployment): Deployment | undefined {
-  const earlier = releasingDeployment(deploymentsOf(tx, stack).filter((one) => one.number < number));
+/** Whether nothing but scaling has changed the stack since the deployment. */
+function isUnchangedSince(tx: ReadTransaction, { stack, revision }: Deployment): boolean {
   const services = servicesOfStack(tx, stack);
-  const since = revisionsOf(tx, stack).filter((one) => one.number >= (earlier?.revision ?? Infinity));
-  const isSame = since[0]?.number === earlier?.revision && since.every((one) => matchesVersion(one, services));
-  return isSame ? earlier : undefined;
+  const since = revisionsOf(tx, stack).filter(({ number }) => number >= revision);
+  return since[0]?.number === revision && since.every((one) => matchesVersion(one, services));
 }
 
-function releaseOf(
+interface Beginning {
+  /** The services that are changed together with this one. */
+  readonly entries: readonly DeployedService[];
+  /** The release of the version before. */
+  readonly replaced: Release | undefined;
+  readonly traffic: Traffic | undefined;
+}
+
+/** Undefined unless the service's version takes over from a running one. */
+export function releaseOf(
   tx: ReadTransaction,
   service: Service,
-  { services }: Deployment,
-  traffic: Traffic | undefined,
+  { entries, replaced, traffic }: Beginning,
 ): Release | undefined {
   // Members of a replicated group take turns by rules of their own.
   if (isJob(service) || memberOf(service) !== undefined) return undefined;
@@ -80,13 +92,15 @@ function releaseOf(
   if (!isRouted(tx, service)) return create(ReleaseSchema, version);
   const requestsPerSecond = traffic?.requestsPerSecond(service.id) ?? UNKNOWN_RATE;
   const isComparable = canCompare(tx, service);
+  // The errors of a version that has not passed its watch must not become the usual ones.
+  const inherited = replaced?.step === Release_Step.OVER ? undefined : replaced?.usual;
   return create(ReleaseSchema, {
     ...version,
     isRouted: true,
     isCompared: isComparable && isBusy(requestsPerSecond),
     requestsPerSecond,
-    usual: usualOf(traffic?.lastHour(service.id) ?? noRequests()),
-    workerIds: isComparable ? workersOf(tx, service, services) : [],
+    usual: inherited ?? usualOf(traffic?.lastHour(service.id) ?? noRequests()),
+    workerIds: isComparable ? workersOf(tx, service, entries) : [],
   });
 }
 

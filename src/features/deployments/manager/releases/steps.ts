@@ -3,6 +3,7 @@ import { create, Release_Step, Release_Symptom, RequestTallySchema, type Release
 import { MINUTE_MS, SECOND_MS } from '../../../../base/index.js';
 import { doubted, isInDoubt, NO_EVIDENCE, type Evidence } from '../../../proxy/model/evidence.js';
 import type { Admission } from '../../../proxy/model/url-checks.js';
+import { WATCH_MS } from '../../../stacks/model/index.js';
 import {
   decidingScore,
   limitedTo,
@@ -40,8 +41,6 @@ const RATE_CHANGE = 1.25;
 
 /** Workers wait this long for a new task that starts. It may need their new version, without saying so. */
 const WORKERS_WAIT_MS = 30 * SECOND_MS;
-
-const WATCH_MS = 15 * MINUTE_MS;
 
 /** The proxies report their counters every 5 s during a watch. */
 const LATE_COUNTERS_MS = 6 * SECOND_MS;
