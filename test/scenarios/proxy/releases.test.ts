@@ -14,7 +14,12 @@ import { NEVER } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { deploymentRow } from '../../../src/dashboard/deployments.js';
 import { MAINTENANCE_STATUS } from '../../../src/features/proxy/model/url-checks.js';
-import { deploymentsOf, releasingDeployment, revisionsOf } from '../../../src/features/stacks/model/index.js';
+import {
+  deploymentsOf,
+  releasingDeployment,
+  revisionsOf,
+  UPDATE_RELEASES,
+} from '../../../src/features/stacks/model/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { SimCluster } from '../../../src/sim/cluster.js';
 import type { SimScript } from '../../../src/sim/executor.js';
@@ -370,6 +375,73 @@ describe("with Docker's defaults", () => {
     expect(await findings()).toMatchObject([{ code: 'site-errors' }]);
     expect(revisions()).toEqual(['good', 'good']);
   });
+});
+
+describe.each([1, 3])('a single update with failure_action: rollback and %d replicas', (replicas) => {
+  const update = (image: string): string => `service update shop_web --image ${image} --update-on-failure rollback`;
+
+  it('is compared, and goes back to its previous spec', async () => {
+    const { app, seen, run, pass, images, findings, failsAThird } = await begin({ replicas, rate: 30 });
+    app.ofNew = failsAThird;
+    expect(await run(update('web:2'))).toMatchObject({ code: 1, err: expect.stringMatching(COUNTS) });
+    await pass(60_000);
+    expect([images(), seen.started]).toEqual([times(replicas, 'web:1'), ['shop_web web:2']]);
+    expect(seen.failed).toBeLessThan(30);
+    expect(await findings()).toMatchObject([{ code: 'update-rolled-back', why: expect.stringMatching(COUNTS) }]);
+    app.ofNew = () => GOOD;
+    expect(await run(update('web:2'))).toMatchObject({ code: 0 });
+    expect(images()).toBe(times(replicas, 'web:2'));
+  });
+
+  it('is watched by the next leader too', async () => {
+    const world = await begin({ replicas, managers: 3 });
+    const { app, run, pass, images, revisions, failsAThird } = world;
+    expect(await run(update('web:2'))).toMatchObject({ code: 0 });
+    await pass(60_000);
+    await world.killLeader();
+    app.ofNew = failsAThird;
+    await pass(180_000);
+    expect([images(), revisions()]).toEqual([times(replicas, 'web:1'), ['good', 'failed', 'good']]);
+  });
+
+  it('survives an outage of both versions, and leaves no record', async () => {
+    const { cluster, app, run, pass, images } = await begin({ replicas, rate: 2 });
+    const records = () => cluster.view((tx) => UPDATE_RELEASES.all(tx)).length;
+    await run(update('web:2'));
+    Object.assign(app, { ofNew: () => ERROR, ofOld: () => ERROR });
+    await pass(100_000);
+    expect(records()).toBe(1);
+    Object.assign(app, { ofNew: () => GOOD, ofOld: () => GOOD });
+    await pass(900_000);
+    expect([images(), records()]).toEqual([times(replicas, 'web:2'), 0]);
+  });
+});
+
+it('keeps comparing a service without a stack whose update is repeated', async () => {
+  const { app, seen, run, pass, images, failsAThird } = await begin({ replicas: 3, rate: 30 });
+  await run(`service update shop_web --label-rm ${NAMESPACE_LABEL} --update-on-failure rollback`);
+  await pass(30_000);
+  app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+  for (let count = 0; count < 3; count++) {
+    await run('service update shop_web --image web:2 --detach');
+    await pass(2_000);
+  }
+  await pass(60_000);
+  expect([images(), seen.started]).toEqual([times(3, 'web:1'), ['shop_web web:2']]);
+});
+
+it.each([
+  ['has a volume', ['--volume files:/files']],
+  ['was scaled since', ['', '--replicas 2']],
+])('only reports the later errors of a single update if its service %s', async (_what, [first = '', ...later]) => {
+  const { app, run, pass, images, findings, failsAThird } = await begin({ replicas: 3, rate: 3 });
+  await run(`service update shop_web --image web:2 --update-on-failure rollback ${first}`.trim());
+  await pass(30_000);
+  for (const flags of later) await run(`service update shop_web ${flags}`);
+  app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+  await pass(180_000);
+  expect(images()).not.toContain('web:1');
+  expect(await findings()).toMatchObject([{ code: 'site-errors' }]);
 });
 
 describe('with failure_action: pause', () => {

@@ -48,6 +48,7 @@ import {
   failedWaitOf,
   waitOf,
 } from '../../../specs/waits.js';
+import { releaseFailureText, UPDATE_RELEASES } from '../../stacks/model/index.js';
 import { by } from '../../../store/index.js';
 import { automaticChange } from '../../automation/model/index.js';
 import { lostPathRemedy } from '../../../specs/lost-paths.js';
@@ -340,9 +341,10 @@ function rolledBack(facts: ServiceFacts): Problem | undefined {
   };
 }
 
-function updateFailure({ service, tasks }: ServiceFacts): Pick<Finding, 'why' | 'sinceMs' | 'taskId'> {
+function updateFailure({ tx, service, tasks }: ServiceFacts): Pick<Finding, 'why' | 'sinceMs' | 'taskId'> {
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
-  const why = failedWait(service);
+  const release = UPDATE_RELEASES.get(tx, service.id)?.release;
+  const why = release?.failedMs ? releaseFailureText(release) : failedWait(service);
   if (why !== undefined) return { sinceMs, why };
   const ended = tasks.filter((task) => hasFailed(task) || isComplete(task));
   const first = latestFirst(ended).findLast((task) => createdMs(task) >= sinceMs);

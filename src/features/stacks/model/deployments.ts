@@ -1,9 +1,23 @@
-import type { Deployment, Service } from '../../../api/index.js';
+import { DeployedServiceSchema, type Deployment, type Service } from '../../../api/index.js';
 import type { Random } from '../../../base/index.js';
-import { by, putResource, removeResource, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import {
+  by,
+  putResource,
+  removeResource,
+  resourceKind,
+  type ReadTransaction,
+  type WriteTransaction,
+} from '../../../store/index.js';
 import { DEPLOYMENT_KIND, deploymentResource, deploymentResourceName, deploymentsIn } from './deployment.js';
 
 const KIND = { name: DEPLOYMENT_KIND, description: 'Deployments of stacks, and how they ended' };
+const RELEASE_KIND = { name: 'com.swarmkit.release', description: 'Updates that are judged by their requests' };
+
+/**
+ * The releases of single updates, by service id. A record exists while its release is in force, and after a failure
+ * until the service is changed again.
+ */
+export const UPDATE_RELEASES = resourceKind(RELEASE_KIND, DeployedServiceSchema, ({ serviceId }) => serviceId);
 
 /** Oldest first. */
 export function deploymentsOf(tx: ReadTransaction, stack: string): readonly Deployment[] {

@@ -21,7 +21,7 @@ export const WATCH_MS = 15 * MINUTE_MS;
 /** An entry whose new version takes over from a running one. */
 export type ReleasedService = DeployedService & { readonly release: Release };
 
-export function releasedServices(deployment: Deployment | undefined): readonly ReleasedService[] {
+export function releasedServices(deployment: Pick<Deployment, 'services'> | undefined): readonly ReleasedService[] {
   return deployment?.services.filter((entry): entry is ReleasedService => entry.release !== undefined) ?? [];
 }
 

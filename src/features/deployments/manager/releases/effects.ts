@@ -17,6 +17,7 @@ import {
   deploymentsOf,
   releasedServices,
   releasingDeployment,
+  UPDATE_RELEASES,
   type ReleasedService,
 } from '../../../stacks/model/index.js';
 import { isSplit, shareOfNew } from './shares.js';
@@ -49,7 +50,9 @@ export function updateHoldOf(tx: ReadTransaction, service: Service): UpdateHold 
 }
 
 export const RELEASES: Releases = {
-  concerns: (resource) => releasedServices(deploymentIn(resource)).some(({ release }) => release.isRouted),
+  concerns: (resource) =>
+    UPDATE_RELEASES.recordIn(resource) !== undefined ||
+    releasedServices(deploymentIn(resource)).some(({ release }) => release.isRouted),
   needsOf(tx, service) {
     const release = releaseAmong(activeEntries(tx, service), service);
     if (release === undefined) return undefined;
@@ -77,9 +80,12 @@ function countPeriodMs({ step }: Release): number {
   return step === TRIAL ? COUNT_PERIOD_MS.trial : COUNT_PERIOD_MS.compared;
 }
 
-function activeEntries(tx: ReadTransaction, { spec }: Service): readonly ReleasedService[] {
+/** The releases of the service's stack, after that of its own update. */
+function activeEntries(tx: ReadTransaction, { id, spec }: Service): readonly ReleasedService[] {
   const stack = stackOf(spec);
-  return stack === undefined ? [] : releasedServices(releasingDeployment(deploymentsOf(tx, stack))).filter(isActive);
+  const deployed = stack === undefined ? undefined : releasingDeployment(deploymentsOf(tx, stack));
+  const own = UPDATE_RELEASES.get(tx, id);
+  return releasedServices({ services: [...(own ? [own] : []), ...(deployed?.services ?? [])] }).filter(isActive);
 }
 
 function releaseAmong(entries: readonly ReleasedService[], { id }: Service): Release | undefined {

@@ -4,20 +4,24 @@ import {
   DeployedService_State,
   isJob,
   isRunnable,
+  isUpdating,
+  stackOf,
   statusMs,
   TaskState,
   taskState,
   type DeployedService,
   type Release,
   type RequestCounts,
+  type Service,
   type Task,
 } from '../../../../api/index.js';
 import { SECOND_MS, type Instant } from '../../../../base/index.js';
 import { isLive, replicaKey, uptimeMs } from '../../../../specs/replicas.js';
+import { sameProgram } from '../../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { hasStickySessions } from '../../../proxy/model/index.js';
 import { requestsIn, slowerThan } from '../../../proxy/model/request-counts.js';
-import { isFinished } from '../../../stacks/model/index.js';
+import { isFinished, servicesOfStack, UPDATE_RELEASES } from '../../../stacks/model/index.js';
 import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
 import type { Traffic } from './begin.js';
 import { mayStartOld } from './old-task.js';
@@ -63,8 +67,7 @@ export function factsOf(tx: ReadTransaction, subject: Subject, { traffic, now, k
     isSticky: hasStickySessions(service.spec),
     canCompare: release.isRouted && canCompare(tx, service),
     mayStartOld: () => mayStartOld(tx, subject),
-    areOthersChanging:
-      !isFinished(subject.deployment) && subject.deployment.services.some((one) => isChanging(one, subject)),
+    areOthersChanging: areOthersChanging(tx, subject),
     crashes: crashes.map((task) => ({ taskId: task.id, slot: replicaKey(service, task) })),
     isDependencyDown: crashes.length > 0 && isDependencyDown(tx, subject, now.nowMs),
   };
@@ -80,7 +83,23 @@ function isBeingPrepared(task: Task): boolean {
   return taskState(task) > TaskState.PENDING && taskState(task) < TaskState.READY;
 }
 
-/** Whether another service is on its way to its new version, and nothing holds it. */
+/** Whether another service of the stack is on its way to its new version, and nothing holds it. */
+function areOthersChanging(tx: ReadTransaction, subject: Subject): boolean {
+  const { deployment, service } = subject;
+  if (deployment !== undefined)
+    return !isFinished(deployment) && deployment.services.some((one) => isChanging(one, subject));
+  const hasOldTasks = (other: Service): boolean =>
+    servingTasks(tx, other).some(({ spec }) => !sameProgram(spec, other.spec?.task));
+  return othersInStack(tx, service).some(
+    (other) => isUpdating(other) && hasOldTasks(other) && UPDATE_RELEASES.get(tx, other.id)?.release?.isHeld !== true,
+  );
+}
+
+function othersInStack(tx: ReadTransaction, { id, spec }: Service): readonly Service[] {
+  const stack = stackOf(spec);
+  return stack === undefined ? [] : servicesOfStack(tx, stack).filter((other) => other.id !== id);
+}
+
 function isChanging(entry: DeployedService, { service, release }: Subject): boolean {
   if (entry.serviceId === service.id || entry.isJob || release.workerIds.includes(entry.serviceId)) return false;
   const isUpdated = entry.change === DeployedService_Change.UPDATED || entry.change === DeployedService_Change.CREATED;
@@ -93,11 +112,12 @@ function isChanging(entry: DeployedService, { service, release }: Subject): bool
  */
 function isDependencyDown(tx: ReadTransaction, { deployment, service }: Subject, nowMs: number): boolean {
   const declared = storedUpstreamOf(tx, service).flatMap((upstream) => upstream.service ?? []);
-  const unchanged = deployment.services
-    .filter(({ change }) => change === DeployedService_Change.UNCHANGED)
-    .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? [])
+  const isUnchanged = ({ id }: Service): boolean =>
+    deployment?.services.find(({ serviceId }) => serviceId === id)?.change === DeployedService_Change.UNCHANGED;
+  const unchanged = othersInStack(tx, service)
+    .filter((other) => deployment === undefined || isUnchanged(other))
     .filter(({ id }) => tx.find('task', by.service(id)).some(isRunnable));
   return [...declared, ...unchanged]
-    .filter((other) => other.id !== service.id && !isJob(other))
+    .filter((other) => !isJob(other))
     .some((other) => !servingTasks(tx, other).some((task) => uptimeMs(task, nowMs) >= RECOVERY_MS));
 }

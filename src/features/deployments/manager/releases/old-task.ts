@@ -5,6 +5,8 @@ import type { Random } from '../../../../base/index.js';
 import { placeOf, TaskFactory } from '../../../../manager/orchestrator/index.js';
 import { startsFirst } from '../../../../specs/update-order.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
+import { isHeld } from '../../../automation/model/index.js';
+import { mountsLocalVolumes } from '../../../data/model/index.js';
 import { revisionsOf, servicesIn, taskDigest } from '../../../stacks/model/index.js';
 import { mayGoBack } from '../may-go-back.js';
 import { failedTasks, isOfRelease, servingTasks, type Subject } from './tasks.js';
@@ -13,7 +15,10 @@ import { failedTasks, isOfRelease, servingTasks, type Subject } from './tasks.js
 export function mayStartOld(tx: ReadTransaction, subject: Subject): boolean {
   const { deployment, service } = subject;
   const tasks = tx.find('task', by.service(service.id));
-  return startsFirst(tx, service, tasks) && oldVersionOf(tx, subject) !== undefined && mayGoBack(tx, deployment);
+  if (!startsFirst(tx, service, tasks) || oldVersionOf(tx, subject) === undefined) return false;
+  if (deployment !== undefined) return mayGoBack(tx, deployment);
+  // No node is asked whether a single update has converted files.
+  return !mountsLocalVolumes(service) && !isHeld(tx.find('cluster', by.all())[0]);
 }
 
 /** Returns the id of the new task, or empty if it has no place. */
@@ -41,13 +46,14 @@ export function stopOldTask(tx: WriteTransaction, { oldTaskId }: Release): void 
  * is taken from the previous one, or from an old task if the service was scaled since.
  */
 function oldVersionOf(tx: ReadTransaction, { deployment, service, release }: Subject): Service | undefined {
+  const previous = { ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion };
+  if (deployment === undefined) return previous;
   const target = revisionsOf(tx, deployment.stack).find(({ number }) => number === deployment.wayBack);
   const name = service.spec?.annotations?.name;
   const earlier = target && servicesIn(target).find(({ spec }) => spec?.annotations?.name === name);
   if (earlier?.spec === undefined || isOfRelease(release, earlier.spec.task)) return undefined;
   const version = { taskDigest: taskDigest(earlier.spec.task) };
-  if (isOfRelease(version, service.previousSpec?.task))
-    return { ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion };
+  if (isOfRelease(version, service.previousSpec?.task)) return previous;
   const task = tx.find('task', by.service(service.id)).find(({ spec }) => isOfRelease(version, spec));
   return task && { ...service, spec: { ...earlier.spec, task: task.spec }, specVersion: task.specVersion };
 }

@@ -1,26 +1,17 @@
-import { equals } from '@bufbuild/protobuf';
-
 import {
   Deployment_Origin,
+  hasRolledItselfBack,
   NAMESPACE_LABEL,
   Release_Step,
-  Release_Symptom,
-  ReleaseSchema,
   taskState,
   type Deployment,
   type Release,
+  type Service,
 } from '../../../../api/index.js';
-import {
-  instantOf,
-  MINUTE_MS,
-  type Clock,
-  type Isolation,
-  type Logger,
-  type Pace,
-  type Random,
-} from '../../../../base/index.js';
+import type { Isolation, Pace } from '../../../../base/index.js';
 import { isHalted } from '../../../../specs/stops.js';
 import {
+  by,
   type ObjectEvent,
   type ReadTransaction,
   type Reconciler,
@@ -28,6 +19,7 @@ import {
   type TableName,
   type WriteTransaction,
 } from '../../../../store/index.js';
+import { hasHostLabel } from '../../../proxy/model/index.js';
 import {
   allDeployments,
   deploymentIn,
@@ -35,100 +27,130 @@ import {
   putDeployment,
   releasedServices,
   releasingDeployment,
+  UPDATE_RELEASES,
   type ReleasedService,
 } from '../../../stacks/model/index.js';
-import type { Traffic } from './begin.js';
 import { isActive } from './effects.js';
-import { factsOf } from './facts.js';
-import { startOldTask, stopOldTask } from './old-task.js';
-import { isSplit } from './shares.js';
-import { advance, newMemory, type Facts, type Progress } from './steps.js';
-import { failedTasks, isLeaving, isOfRelease, type Subject } from './tasks.js';
+import { lookAt, type Followed, type Look, type LookDeps } from './looks.js';
+import { stopOldTask } from './old-task.js';
+import { asksForRelease, isInForce, putUpdateRelease, releaseOfUpdate, rollBackUpdate } from './single-updates.js';
+import { isLeaving, isOfRelease, replicaCount, type Subject } from './tasks.js';
 
-const { START, WATCH, DOUBT, WITHDRAWN, OVER } = Release_Step;
-
-/**
- * The pause between two looks at a release: while it waits for a task's first URL check, while two versions are
- * compared, until it starts, and at other times.
- */
-const PAUSE_MS = { joining: 50, compared: 250, starting: 1_000, other: 2_500 };
+const { DOUBT, WITHDRAWN, OVER } = Release_Step;
 
 /** A look at a large stack costs more, so the pause is at least this long for each of its tasks. */
 const PAUSE_MS_PER_TASK = 0.5;
 
-/** Tallies that have changed are stored this often, and with every other change of their release. */
-const TALLY_PERIOD_MS = MINUTE_MS;
-
-export interface ReleaseDeps {
+export interface ReleaseDeps extends LookDeps {
   readonly store: Store;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Logger;
-  readonly traffic?: () => Traffic;
 }
 
-/** What this leader knows about a release, beyond its record. */
-interface Followed {
-  readonly number: number;
-  readonly progress: Progress;
-  readonly failureIds: ReadonlySet<string>;
-  readonly storedMs: number;
-}
-
-/** A stack with releases that are not over. */
-interface WatchedStack {
+/** A stack with releases that are not over, or a service whose single update may have one. */
+interface Watched {
+  readonly reconcile: (tx: WriteTransaction) => Pause;
   dueMs: number;
   /** When a task changes its state, `dueMs` is moved up to this time. */
   earliestMs: number;
-  /** By service id. */
-  readonly followed: Map<string, Followed>;
 }
 
-/** Takes the releases of deployments through their steps, and stores each step in the deployment's record. */
+/** The pause until the next look is infinite once nothing is left to judge. */
+interface Pause {
+  readonly pauseMs: number;
+  readonly tasks: number;
+  /** Whether a change of the service needs a look all the same. */
+  readonly awaitsChange?: boolean;
+}
+
+/** Takes releases through their steps, and stores each step in the record of their deployment or update. */
 export class ReleaseWatch implements Reconciler {
-  readonly tables: readonly TableName[] = ['resource', 'task'];
-  readonly #stacks = new Map<string, WatchedStack>();
+  readonly tables: readonly TableName[] = ['resource', 'service', 'task'];
+  /** By {@link stackKey} or service id. */
+  readonly #watched = new Map<string, Watched>();
 
   constructor(
     private readonly deps: ReleaseDeps,
     tx: ReadTransaction,
   ) {
-    for (const deployment of allDeployments(tx)) this.#follow(deployment);
+    for (const deployment of allDeployments(tx)) this.#followStack(deployment);
+    for (const { serviceId } of UPDATE_RELEASES.all(tx)) this.#followUpdate(serviceId);
+    for (const { id } of tx.find('service', by.all()).filter(mayNeedRelease)) this.#followUpdate(id);
   }
 
-  readonly filter = (event: ObjectEvent): boolean =>
-    event.table === 'resource' ? deploymentIn(event.object) !== undefined : this.#stacks.has(stackWithNews(event));
+  readonly filter = (event: ObjectEvent): boolean => {
+    if (event.table === 'resource') return deploymentIn(event.object) !== undefined;
+    if (event.table === 'service' && mayNeedRelease(event.object)) return true;
+    return this.#watched.size > 0 && keysWithNews(event).some((key) => this.#watched.has(key));
+  };
 
   observe(event: ObjectEvent): void {
     const deployment = event.table === 'resource' ? deploymentIn(event.object) : undefined;
-    if (deployment !== undefined) this.#follow(deployment);
-    const watched = this.#stacks.get(deployment?.stack ?? stackWithNews(event));
-    if (watched !== undefined) watched.dueMs = Math.min(watched.dueMs, watched.earliestMs);
+    if (deployment !== undefined) this.#followStack(deployment);
+    if (event.table === 'service' && mayNeedRelease(event.object)) this.#followUpdate(event.object.id);
+    for (const key of deployment ? [stackKey(deployment.stack)] : keysWithNews(event)) {
+      const watched = this.#watched.get(key);
+      if (watched !== undefined) watched.dueMs = Math.min(watched.dueMs, watched.earliestMs);
+    }
   }
 
-  #follow({ stack, services }: Deployment): void {
-    if (services.some(isActive) && !this.#stacks.has(stack))
-      this.#stacks.set(stack, { dueMs: 0, earliestMs: 0, followed: new Map() });
+  #followStack({ stack, services }: Deployment): void {
+    if (services.some(isActive)) this.#follow(stackKey(stack), (tx, known) => this.#reconcileStack(tx, stack, known));
+  }
+
+  #followUpdate(serviceId: string): void {
+    this.#follow(serviceId, (tx, known) => this.#reconcileUpdate(tx, serviceId, known));
+  }
+
+  #follow(key: string, reconcile: (tx: WriteTransaction, followed: Map<string, Followed>) => Pause): void {
+    if (this.#watched.has(key)) return;
+    const followed = new Map<string, Followed>();
+    this.#watched.set(key, { dueMs: 0, earliestMs: 0, reconcile: (tx) => reconcile(tx, followed) });
   }
 
   async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
     const { store, clock } = this.deps;
-    for (const [stack, watched] of this.#stacks) {
+    for (const [key, watched] of this.#watched) {
       if (watched.dueMs > clock.monotonicMs()) continue;
-      await isolation.run(stack, async () => {
-        const { pauseMs, sizeMs } = await store.update((tx) => this.#reconcile(tx, stack, watched));
-        if (pauseMs === Infinity) this.#stacks.delete(stack);
+      await isolation.run(key, async () => {
+        const { pauseMs, tasks, awaitsChange = false } = await store.update(watched.reconcile);
+        if (pauseMs === Infinity && !awaitsChange) this.#watched.delete(key);
+        const sizeMs = tasks * PAUSE_MS_PER_TASK;
         watched.earliestMs = clock.monotonicMs() + sizeMs;
         watched.dueMs = clock.monotonicMs() + Math.max(pauseMs, sizeMs);
       });
       if (pace.isDue()) await pace.rest();
     }
-    const times = [...this.#stacks].flatMap(([stack, { dueMs }]) => (isolation.hasFailed(stack) ? [] : dueMs));
-    return times.length === 0 ? undefined : Math.min(...times);
+    const times = [...this.#watched].map(([key, { dueMs }]) => (isolation.hasFailed(key) ? Infinity : dueMs));
+    const wakeAtMs = Math.min(...times);
+    return wakeAtMs === Infinity ? undefined : wakeAtMs;
   }
 
-  /** Looks at the stack's releases. The pause until the next look is infinite once all are over. */
-  #reconcile(tx: WriteTransaction, stack: string, { followed }: WatchedStack) {
+  #reconcileUpdate(tx: WriteTransaction, serviceId: string, followed: Map<string, Followed>): Pause {
+    const { clock, random, traffic } = this.deps;
+    const service = tx.get('service', serviceId);
+    const stored = UPDATE_RELEASES.get(tx, serviceId)?.release;
+    const kept = service && stored && isInForce(tx, service, stored) ? stored : undefined;
+    // A release that has failed gives way to that of the correction.
+    const mayBegin = service !== undefined && (kept === undefined || kept.step === WITHDRAWN);
+    const current = (mayBegin ? releaseOfUpdate(tx, service, stored, traffic?.()) : undefined) ?? kept;
+    // The finding about the rollback quotes the release that has failed.
+    if (service !== undefined && current === undefined && stored?.failedMs && hasRolledItselfBack(service)) {
+      if (stored.step !== OVER) putUpdateRelease(tx, random, serviceId, { ...stored, step: OVER });
+      return { pauseMs: Infinity, tasks: 0, awaitsChange: true };
+    }
+    if (stored !== undefined && current !== stored) {
+      if (stored.step === DOUBT) stopOldTask(tx, stored);
+      UPDATE_RELEASES.remove(tx, serviceId);
+      followed.clear();
+    }
+    if (service === undefined || current === undefined) return { pauseMs: Infinity, tasks: 0 };
+    const { release, pauseMs } = lookAt(tx, { service, release: current }, followed, this.deps);
+    if (release.step === OVER) UPDATE_RELEASES.remove(tx, serviceId);
+    else if (release !== stored) putUpdateRelease(tx, random, serviceId, release);
+    if (release.step === WITHDRAWN && current.step !== WITHDRAWN) rollBackUpdate(tx, service, release, clock.nowMs());
+    return { pauseMs, tasks: replicaCount(tx, service) };
+  }
+
+  #reconcileStack(tx: WriteTransaction, stack: string, followed: Map<string, Followed>): Pause {
     const history = deploymentsOf(tx, stack);
     let pauseMs = Infinity;
     let tasks = 0;
@@ -136,7 +158,7 @@ export class ReleaseWatch implements Reconciler {
       const changed = new Map<string, Release>();
       for (const entry of releasedServices(deployment).filter(isActive)) {
         const subject = subjectOf(tx, history, deployment, entry);
-        const look = subject === undefined ? end(tx, history, entry.release) : this.#look(tx, subject, followed);
+        const look = subject === undefined ? end(tx, history, entry.release) : lookAt(tx, subject, followed, this.deps);
         if (look.release !== entry.release) changed.set(entry.serviceId, look.release);
         pauseMs = Math.min(pauseMs, look.pauseMs);
         tasks += entry.wanted;
@@ -148,45 +170,8 @@ export class ReleaseWatch implements Reconciler {
       }));
       putDeployment(tx, this.deps.random, { ...deployment, services });
     }
-    return { pauseMs, sizeMs: tasks * PAUSE_MS_PER_TASK };
+    return { pauseMs, tasks };
   }
-
-  #look(tx: WriteTransaction, subject: Subject, followed: Map<string, Followed>): Look {
-    const { clock, random, log, traffic } = this.deps;
-    const { deployment, service, release: stored } = subject;
-    if (stored.step === WITHDRAWN) return { release: stored, pauseMs: PAUSE_MS.other };
-    const now = instantOf(clock);
-    const failureIds = new Set(failedTasks(tx, subject).map(({ id }) => id));
-    const first = {
-      progress: { release: stored, memory: newMemory(now.monotonicMs) },
-      failureIds,
-      storedMs: now.monotonicMs,
-    };
-    const last = followed.get(service.id);
-    const known = last?.number === deployment.number ? last : first;
-    const facts = factsOf(tx, subject, { traffic: traffic?.(), now, knownFailureIds: known.failureIds });
-    const before = { release: withTalliesOf(known.progress.release, stored), memory: known.progress.memory };
-    const progress = advance(before, facts);
-    let { release } = progress;
-    if (release.step === DOUBT && stored.step !== DOUBT)
-      release = { ...release, oldTaskId: startOldTask(tx, subject, now.nowMs, random) };
-    if (release.step === WATCH && stored.step === DOUBT) stopOldTask(tx, release);
-    if (release.step === WITHDRAWN) {
-      release = { ...release, forceUpdate: service.spec?.task?.forceUpdate ?? 0n };
-      log.warn({ 'service.id': service.id, symptom: Release_Symptom[release.failure] }, 'a release has failed');
-    }
-    const isTallyDue = now.monotonicMs - known.storedMs >= TALLY_PERIOD_MS;
-    const isStored = !equals(ReleaseSchema, isTallyDue ? release : withTalliesOf(stored, release), stored);
-    const storedMs = isStored ? now.monotonicMs : known.storedMs;
-    followed.set(service.id, { number: deployment.number, progress, failureIds, storedMs });
-    return { release: isStored ? release : stored, pauseMs: pauseAfter(release, facts) };
-  }
-}
-
-/** The release to store, and when to look at it again. */
-interface Look {
-  readonly release: Release;
-  readonly pauseMs: number;
 }
 
 /**
@@ -205,10 +190,8 @@ function subjectOf(
     ({ number, origin }) => number > deployment.number && origin === Deployment_Origin.ROLLBACK,
   );
   const isForced = release.step === WITHDRAWN && service.spec?.task?.forceUpdate !== release.forceUpdate;
-  const isInForce = isOfRelease(release, service.spec?.task)
-    ? !isRolledBack && !isForced
-    : isLeaving(tx, service, release);
-  return isInForce ? { deployment, service, release } : undefined;
+  const lasts = isOfRelease(release, service.spec?.task) ? !isRolledBack && !isForced : isLeaving(tx, service, release);
+  return lasts ? { deployment, service, release } : undefined;
 }
 
 /** Ends a release. Its old task stays if the release has failed, or if the next deployment continues its doubt. */
@@ -220,22 +203,19 @@ function end(tx: WriteTransaction, history: readonly Deployment[], release: Rele
   return { release: { ...release, step: OVER, isHeld: false, admittedTaskIds: [], workerIds: [] }, pauseMs: Infinity };
 }
 
-/** Takes the fields that change with every look from `source`. */
-function withTalliesOf(source: Release, release: Release): Release {
-  return { ...release, newVersion: source.newVersion, oldVersion: source.oldVersion, heldMs: source.heldMs };
+function mayNeedRelease(service: Service): boolean {
+  return hasHostLabel(service.spec) && asksForRelease(service);
 }
 
-function pauseAfter(release: Release, { tasks }: Facts): number {
-  if (release.step === OVER) return Infinity;
-  if (tasks.some(({ admission }) => admission?.state === 'pending')) return PAUSE_MS.joining;
-  if (release.step === START) return PAUSE_MS.starting;
-  return isSplit(release) ? PAUSE_MS.compared : PAUSE_MS.other;
+function stackKey(stack: string): string {
+  return `stack ${stack}`;
 }
 
-/** The stack of a task whose state or desired state has changed. Empty for other events. */
-function stackWithNews(event: ObjectEvent): string {
-  if (event.table !== 'task' || event.kind !== 'update') return '';
+/** What to look at again for a change of a service, or of the state or desired state of a task. */
+function keysWithNews(event: ObjectEvent): readonly string[] {
+  if (event.table === 'service') return [event.object.id];
+  if (event.table !== 'task' || event.kind !== 'update') return [];
   const { object, oldObject } = event;
   const hasChanged = taskState(object) !== taskState(oldObject) || object.desiredState !== oldObject.desiredState;
-  return (hasChanged && object.serviceAnnotations?.labels[NAMESPACE_LABEL]) || '';
+  return hasChanged ? [object.serviceId, stackKey(object.serviceAnnotations?.labels[NAMESPACE_LABEL] ?? '')] : [];
 }

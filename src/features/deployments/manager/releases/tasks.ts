@@ -21,7 +21,8 @@ import { taskDigest } from '../../../stacks/model/index.js';
 
 /** A release, with the deployment and the service that it belongs to. */
 export interface Subject {
-  readonly deployment: Deployment;
+  /** Absent for a single update. */
+  readonly deployment?: Deployment;
   readonly service: Service;
   readonly release: Release;
 }
