@@ -280,6 +280,15 @@ it('compares replicas that stop first', async () => {
   expect([images(), seen.started]).toEqual([times(3, 'web:1'), ['shop_web web:2', 'shop_web web:1']]);
 });
 
+it.each([START_FIRST, STOP_FIRST])('holds a sticky release at two new tasks, in the order %d', async (order) => {
+  const labels = { 'com.swarmkit.host.sticky': 'true' };
+  const { app, seen, deploy, images, failsAThird } = await begin({ replicas: 4, rate: 30, labels, order });
+  app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+  expect((await deploy('web:2')).err).toMatch(COUNTS);
+  expect(images()).toBe(times(4, 'web:1'));
+  expect(seen.started.filter((one) => one.endsWith('web:2'))).toEqual(['shop_web web:2', 'shop_web web:2']);
+});
+
 it('does not count maintenance pages', async () => {
   const { app, deploy, images, pass, release } = await begin();
   app.ofNew = () => ({ status: MAINTENANCE_STATUS });

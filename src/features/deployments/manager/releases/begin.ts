@@ -17,6 +17,7 @@ import { memberOf } from '../../../../specs/members.js';
 import { replicaCountOf } from '../../../../specs/scaling.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import type { ReleaseTraffic } from '../../../proxy/manager/index.js';
+import { hasStickySessions } from '../../../proxy/model/index.js';
 import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../proxy/model/request-counts.js';
 import {
   deploymentsOf,
@@ -97,6 +98,7 @@ export function releaseOf(
   return create(ReleaseSchema, {
     ...version,
     isRouted: true,
+    isSticky: hasStickySessions(service.spec),
     isCompared: isComparable && isBusy(requestsPerSecond),
     requestsPerSecond,
     usual: inherited ?? usualOf(traffic?.lastHour(service.id) ?? noRequests()),

@@ -9,8 +9,9 @@ import {
   type Task,
 } from '../../../../api/index.js';
 import type { UpdateHold } from '../../../../manager/orchestrator/index.js';
+import { isLive } from '../../../../specs/replicas.js';
 import { asksToStartFirst } from '../../../../specs/update-order.js';
-import type { ReadTransaction } from '../../../../store/index.js';
+import { by, type ReadTransaction } from '../../../../store/index.js';
 import type { Releases } from '../../../proxy/manager/index.js';
 import {
   deploymentIn,
@@ -21,7 +22,7 @@ import {
   type ReleasedService,
 } from '../../../stacks/model/index.js';
 import { isSplit, shareOfNew } from './shares.js';
-import { isJoining } from './steps.js';
+import { isJoining, needsSecondTask } from './steps.js';
 import { isOfRelease, replicaCount, servingTasks } from './tasks.js';
 
 const { START, TRIAL, ROLLOUT, DOUBT, WITHDRAWN, OVER } = Release_Step;
@@ -44,7 +45,12 @@ export function updateHoldOf(tx: ReadTransaction, service: Service): UpdateHold 
   const hasJoiningTask = servingTasks(tx, service).some(joins);
   if (release.step === START)
     return { ...FULL_HOLD, takesTurns: !hasJoiningTask && release.admittedTaskIds.length === 0 };
-  if (release.step !== ROLLOUT || release.isHeld) return FULL_HOLD;
+  if (release.step !== ROLLOUT || release.isHeld) {
+    const live = tx.find('task', by.service(service.id)).filter(isLive);
+    const newTasks = live.filter(({ spec }) => isOfRelease(release, spec)).length;
+    const leavesOldTask = asksToStartFirst(service) || live.length - newTasks > 1;
+    return { ...FULL_HOLD, takesTurns: leavesOldTask && needsSecondTask(release, newTasks) };
+  }
   // A turn that stops first takes a task away at once, so the last new one must get requests by then.
   return { takesTurns: asksToStartFirst(service) || !hasJoiningTask, restartsOld: false, keepsOldNextTo: joins };
 }

@@ -19,7 +19,6 @@ import { SECOND_MS, type Instant } from '../../../../base/index.js';
 import { isLive, replicaKey, uptimeMs } from '../../../../specs/replicas.js';
 import { sameProgram } from '../../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { hasStickySessions } from '../../../proxy/model/index.js';
 import { requestsIn, slowerThan } from '../../../proxy/model/request-counts.js';
 import { isFinished, servicesOfStack, UPDATE_RELEASES } from '../../../stacks/model/index.js';
 import { storedUpstreamOf } from '../../../start-order/model/stored-upstream.js';
@@ -64,7 +63,6 @@ export function factsOf(tx: ReadTransaction, subject: Subject, { traffic, now, k
     tally: tallyOf(requests?.all, release),
     silentMs: requests?.silentMs ?? 0,
     requestsPerSecond: traffic?.requestsPerSecond(service.id),
-    isSticky: hasStickySessions(service.spec),
     canCompare: release.isRouted && canCompare(tx, service),
     mayStartOld: () => mayStartOld(tx, subject),
     areOthersChanging: areOthersChanging(tx, subject),

@@ -4,7 +4,7 @@ import { create, Release_Step, ReleaseSchema, type Release } from '../../../../a
 import { SeededRandom } from '../../../../sim/index.js';
 import { NO_REQUESTS, sumOfTallies, type Tally } from './scores.js';
 import { isSplit, shareOfNew } from './shares.js';
-import { advance, isJoining, newMemory, type Progress, type ServingTask } from './steps.js';
+import { advance, isJoining, needsSecondTask, newMemory, type Progress, type ServingTask } from './steps.js';
 
 const { START, TRIAL, ROLLOUT, WATCH, DOUBT, WITHDRAWN, OVER } = Release_Step;
 
@@ -78,8 +78,13 @@ class ReleaseModel {
     private readonly setting: Setting,
     private readonly random: SeededRandom,
   ) {
-    const { rate, replicas, background } = setting;
-    const begun = { isCompared: true, requestsPerSecond: rate, usual: { errorShare: background, slowSeconds: 1 } };
+    const { rate, replicas, background, isSticky = false } = setting;
+    const begun = {
+      isCompared: true,
+      isSticky,
+      requestsPerSecond: rate,
+      usual: { errorShare: background, slowSeconds: 1 },
+    };
     this.#progress = { release: create(ReleaseSchema, begun), memory: newMemory(0) };
     this.#answer = setting.application(random);
     for (let slot = 0; slot < replicas; slot++) this.#start(false, -3_600_000);
@@ -180,7 +185,6 @@ class ReleaseModel {
       silentMs: 0,
       tally: sumOfTallies(tasks.map(({ tally }) => tally)),
       requestsPerSecond: this.setting.rate,
-      isSticky: this.setting.isSticky === true,
       canCompare: true,
       mayStartOld: () => true,
       areOthersChanging: false,
@@ -195,6 +199,7 @@ class ReleaseModel {
   /** Replaces one task after the other: forward in the rollout, and back after a failure. */
   #replaceTasks(replicas: number): void {
     const { release } = this.#progress;
+    if (needsSecondTask(release, this.#tasks.filter(({ isNew }) => isNew).length)) this.#start(true);
     if (release.step !== WITHDRAWN && (release.step !== ROLLOUT || release.isHeld)) return;
     const isNew = release.step === ROLLOUT;
     const ready = this.#running(isNew).filter((task) => !isJoining(release, task));

@@ -61,6 +61,11 @@ export function decidingScore(scores: Scores, measure: Measure): number {
   return (scores[measure].has(ALL_TASKS) ? values[0] : values[1]) ?? 0;
 }
 
+/** The highest score of any task. It holds a release, also where one task alone cannot fail it. */
+export function highestOf(scores: Scores): number {
+  return Math.max(0, ...MEASURES.flatMap((measure) => [...scores[measure].values()].map(({ value }) => value)));
+}
+
 export function limitedTo(scores: Scores, most: number): Scores {
   const limited = (measure: Measure): ReadonlyMap<string, Score> =>
     new Map([...scores[measure]].map(([key, score]) => [key, { ...score, value: Math.min(most, score.value) }]));

@@ -38,10 +38,11 @@ export function shareOfNew(release: Release, capacity: Capacity): number {
   return share >= least ? share : 1 - unevenBelow(1 - least);
 }
 
-function wantedShare({ step, isHeld, requestsPerSecond }: Release, { newTasks, oldTasks }: Capacity): number {
+function wantedShare({ step, isHeld, isSticky, requestsPerSecond }: Release, { newTasks, oldTasks }: Capacity): number {
   if (step === WITHDRAWN) return 0;
-  if (isHeld) return Math.min(TRIAL_SHARE, RATE_MAX.held / requestsPerSecond);
-  if (step === START || step === TRIAL) return Math.min(TRIAL_SHARE, RATE_MAX.trial / requestsPerSecond);
+  // Sticky sessions come in lumps, so a lower rate would leave two tasks too few of them for a verdict.
+  if (isHeld && !isSticky) return Math.min(TRIAL_SHARE, RATE_MAX.held / requestsPerSecond);
+  if (step === START || step === TRIAL || isHeld) return Math.min(TRIAL_SHARE, RATE_MAX.trial / requestsPerSecond);
   return step === DOUBT ? TRIAL_SHARE : newTasks / (newTasks + oldTasks);
 }
 

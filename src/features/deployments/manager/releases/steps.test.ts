@@ -57,8 +57,9 @@ describe('a bad release', () => {
   );
 
   it.each(STICKY)('with sticky sessions at $rate a second is undone', (setting) => {
-    const outcomes = outcomesOf({ ...setting, background: 0.01, application: bad(1 / 3) }, 50);
+    const outcomes = outcomesOf({ ...setting, background: 0.01, application: bad(1 / 3), lastMs: 900_000 }, 50);
     expect(new Set(outcomes.map(({ release }) => release.failure))).toEqual(new Set([ERRORS]));
+    expect(percentile95(outcomes.map(({ harmed }) => harmed))).toBeLessThanOrEqual(setting.rate === 10 ? 350 : 250);
   });
 
   it.each(PLAIN)('that is slow at $rate a second with $replicas replicas is undone', (setting) => {

@@ -6,6 +6,7 @@ import type { Admission } from '../../../proxy/model/url-checks.js';
 import { WATCH_MS } from '../../../stacks/model/index.js';
 import {
   decidingScore,
+  highestOf,
   limitedTo,
   MEASURES,
   NO_REQUESTS,
@@ -79,7 +80,6 @@ export interface Facts {
   readonly silentMs: number;
   /** Undefined while no proxy has reported to this leader. */
   readonly requestsPerSecond: number | undefined;
-  readonly isSticky: boolean;
   /** Whether both versions can serve at once, and the proxy counts the requests of each. */
   readonly canCompare: boolean;
   /** Whether a task of the old version may start next to the new ones. It is asked only when that is needed. */
@@ -125,6 +125,11 @@ export function isJoining(release: Release, { id, isNew }: Pick<CountedTask, 'id
   return isSplit(release) && step !== WITHDRAWN && isNew !== (step === DOUBT) && !admittedTaskIds.includes(id);
 }
 
+/** One task cannot fail a release with sticky sessions, so a hold lets a second one start. */
+export function needsSecondTask({ isSticky, isHeld }: Release, newTasks: number): boolean {
+  return isSticky && isHeld && newTasks < 2;
+}
+
 export function isBusy(requestsPerSecond: number): boolean {
   return requestsPerSecond >= RATE_MIN;
 }
@@ -148,7 +153,8 @@ function stepAfter(progress: Progress, facts: Facts): Progress {
 
 /** Adds the requests and crashes since the last look to the tallies and the scores, and admits tasks. */
 function withEvidence({ release, memory }: Progress, facts: Facts): Progress {
-  const { monotonicMs, replicas, isSticky } = facts;
+  const { monotonicMs, replicas } = facts;
+  const { isSticky } = release;
   const crashes = facts.isDependencyDown ? [] : [...memory.crashes, ...facts.crashes.map(({ slot }) => slot)];
   if (release.step === WATCH) {
     const newVersion = plus(release.newVersion, [{ tally: watchedTally(release, memory, facts) }]);
@@ -198,7 +204,7 @@ function afterComparison({ release, memory }: Progress, facts: Facts): Progress 
   if (failure !== undefined && areOthersChanging)
     return { release, memory: { ...memory, scores: limitedTo(memory.scores, SCORE.held + SCORE.uneasy) } };
   if (failure !== undefined) return { release: failure, memory };
-  const score = highestScore(memory);
+  const score = highestOf(memory.scores);
   const wasHeld = release.isHeld && score >= SCORE.held && !areOthersChanging;
   const heldMs = release.heldMs + (wasHeld ? monotonicMs - memory.lookedMs : 0);
   const isSuspect = score >= SCORE.held && heldMs < HELD_MS_MAX;
@@ -216,7 +222,7 @@ function trialMs(release: Release, memory: Memory, { replicas, silentMs }: Facts
   const share = shareOfNew(release, { newTasks: 1, oldTasks: replicas, replicas });
   const hasSeenEnough = memory.compared >= Math.floor(share * release.requestsPerSecond);
   if (!hasSeenEnough && silentMs < SECOND_MS) return TRIAL_MS.late;
-  return highestScore(memory) >= SCORE.uneasy ? TRIAL_MS.uneasy : TRIAL_MS.usual;
+  return highestOf(memory.scores) >= SCORE.uneasy ? TRIAL_MS.uneasy : TRIAL_MS.usual;
 }
 
 function afterWatch({ release, memory }: Progress, facts: Facts): Progress {
