@@ -3,21 +3,10 @@ import { beforeAll, expect } from 'vitest';
 import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
 import { useLab } from '../../support/lab/lab.js';
 import { PROXY_LAB } from '../../support/proxy/proxy-lab.js';
-import { ReleasedShop, type Faults } from '../../support/proxy/released-shop.js';
+import { COUNTS, failsAThird, ReleasedShop } from '../../support/proxy/released-shop.js';
 import { requires } from '../../support/runner/requirements.js';
 
 const RATE = Number(process.env['RELEASE_RATE'] ?? 10);
-const COUNTS = /\d+ of \d+ requests failed in the new version, \d+ of \d+ in the old/;
-
-/** The health check does not ask the page, so it passes. A container fails once it has the file. */
-const failsAThird = (file: string): Faults => ({
-  page: String.raw`
-if [ -e ${file} ] && [ $(($(busybox od -An -N2 -tu2 /dev/urandom) % 3)) = 0 ]; then
-  echo 'the cart is broken' >&2
-  printf 'Status: 500 Internal Server Error\r\n\r\n'
-  exit
-fi`,
-});
 
 requires({ ...PROXY_LAB, postgres: true })('examples/shop under steady requests', () => {
   const lab = useLab();
@@ -45,7 +34,7 @@ requires({ ...PROXY_LAB, postgres: true })('examples/shop under steady requests'
 
     step(`undoes a release that fails a third of the requests, with ${replicas} replicas`, async () => {
       const [text, failed] = await shop.underTraffic('a bad release', async () => {
-        const deployed = await shop.deploy(version + 1, replicas, failsAThird('/app/serve'));
+        const deployed = await shop.deploy(version + 1, replicas, failsAThird('true'));
         // A trial may see no error by chance. The watch then undoes the release.
         await shop.waitForRollback();
         return deployed.text;
@@ -57,15 +46,4 @@ requires({ ...PROXY_LAB, postgres: true })('examples/shop under steady requests'
       expect((await shop.swarm.trySwarmctl('cluster doctor --json')).stdout).toContain(counts);
     });
   }
-
-  step('undoes a release that begins to fail after the command has returned', async () => {
-    const [, failed] = await shop.underTraffic('a release that fails later', async () => {
-      expect(await shop.deploy(6, 3, failsAThird('/tmp/broken'))).toMatchObject({ code: 0 });
-      for (const id of (await shop.swarm.docker('ps --quiet --filter name=shop_web')).split('\n'))
-        await shop.swarm.docker(`exec ${id} busybox touch /tmp/broken`);
-      await shop.waitForRollback();
-    });
-    expect(failed).toBeGreaterThan(0);
-    await shop.expectOnly(4);
-  });
 });

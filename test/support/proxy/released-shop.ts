@@ -24,6 +24,17 @@ export interface Faults {
   readonly migrate?: string;
 }
 
+export const COUNTS = /\d+ of \d+ requests failed in the new version, \d+ of \d+ in the old/;
+
+/** A shell condition that holds for a third of the requests. */
+export const A_THIRD = '[ $(($(busybox od -An -N2 -tu2 /dev/urandom) % 3)) = 0 ]';
+
+/** The page fails only while the shell condition holds. The health check does not ask the page, so it passes. */
+export function failsAThird(condition: string): Faults {
+  const answer = String.raw`printf 'Status: 500 Internal Server Error\r\n\r\n'`;
+  return { page: `if ${condition} && ${A_THIRD}; then echo 'the cart is broken' >&2; ${answer}; exit; fi` };
+}
+
 /** `examples/shop` behind the real proxy, with visitors and a pipeline that deploys it. */
 export class ReleasedShop {
   private constructor(
