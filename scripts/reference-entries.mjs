@@ -106,7 +106,7 @@ export const LABELS = {
     'time limit of a run, including waits and retries, such as `1h30m`; default none. An invalid value gives only a warning',
   ],
   'stack.revisions': ['service', USER, 'how many [revisions](deployments.md#revisions) of its stack to keep'],
-  'stack.on-failure': ['service', USER, '`rollback`: a failed update rolls back its whole deployment'],
+  'stack.on-failure': ['service', USER, '`rollback`: a failed `docker stack deploy` goes back whole'],
   versions: [
     'secret, config',
     USER,

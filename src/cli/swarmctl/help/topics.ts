@@ -41,8 +41,6 @@ services:
         com.swarmkit.host.check: /health
         # Basic auth: one of the service's secrets, with USER:PASSWORD lines.
         com.swarmkit.host.auth: staff
-        # If an update fails, roll back the whole deployment.
-        com.swarmkit.stack.on-failure: rollback
   report:
     deploy:
       replicas: 0
