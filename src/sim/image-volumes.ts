@@ -35,7 +35,9 @@ export function containerFilesOf(containerOf: (taskId: string) => Container | un
   return {
     imageVolumes: async (taskName) => {
       const container = containerOf(taskIdIn(taskName));
-      return container && { imageVolumes: container.imageVolumes, hasRun: container.state !== 'created' };
+      return (
+        container && { imageVolumes: container.imageVolumes, hasRun: container.state !== 'created', commandLine: '' }
+      );
     },
     setAside: async () => undefined,
   };

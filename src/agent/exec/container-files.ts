@@ -14,4 +14,6 @@ export interface ImageVolumes {
   /** By path: the anonymous volumes that the engine has created for the image's VOLUME lines. */
   readonly imageVolumes: Readonly<Record<string, string>>;
   readonly hasRun: boolean;
+  /** With the entrypoint and the command of the image. */
+  readonly commandLine: string;
 }

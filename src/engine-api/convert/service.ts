@@ -36,6 +36,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from '../../api/index.js';
+import { withoutUnaskedMounts } from '../../features/data/model/index.js';
 import { ApiError, type ApiVersion, type JsonObject } from '../http/index.js';
 import {
   duration,
@@ -300,10 +301,11 @@ function modeFromJson(json: JsonObject | undefined): ServiceSpec['mode'] {
 
 /** A service as the API shows it, without its status counts. */
 export function serviceToJson(service: Service, version: ApiVersion): Record<string, unknown> {
+  const toJson = (spec: ServiceSpec) => serviceSpecToJson(withoutUnaskedMounts(spec), version);
   return {
     ...objectHeader(service.id, service.meta),
-    Spec: service.spec === undefined ? {} : serviceSpecToJson(service.spec, version),
-    ...(service.previousSpec === undefined ? {} : { PreviousSpec: serviceSpecToJson(service.previousSpec, version) }),
+    Spec: service.spec === undefined ? {} : toJson(service.spec),
+    ...(service.previousSpec === undefined ? {} : { PreviousSpec: toJson(service.previousSpec) }),
     Endpoint: endpointToJson(service.endpoint),
     ...(service.updateStatus === undefined ? {} : { UpdateStatus: updateStatusToJson(service.updateStatus) }),
     ...(service.jobStatus === undefined

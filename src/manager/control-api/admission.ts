@@ -20,7 +20,7 @@ import type { ServiceDraft, WriteContext } from './deps.js';
 /** The spec to store for one that a user has sent or rolls back to. */
 export function admitServiceSpec(tx: ReadTransaction, spec: ServiceSpec, old: Service | undefined): ServiceSpec {
   const marked = withGrantedLimits(tx, withPreviewMarks(tx, asByPerson(withOwnLogin(withoutLoseLabel(spec), old))));
-  const mounted = withKeptVolumes(tx, withProxyNetwork(tx, marked), old?.spec);
+  const mounted = withKeptVolumes(tx, withProxyNetwork(tx, marked));
   return withDataPin(tx, withEarlierImage(mounted, old?.spec), old);
 }
 

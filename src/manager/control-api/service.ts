@@ -14,7 +14,7 @@ import {
   noteRead,
 } from '../../api/index.js';
 import { newId, refusal } from '../../base/index.js';
-import { volumePatterns } from '../../features/data/model/index.js';
+import { keptRecords, volumePatterns } from '../../features/data/model/index.js';
 import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { isCleared } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
@@ -66,7 +66,7 @@ export function serviceHandlers(
 function changingHandlers(control: ControlContext): Handlers<'createService' | 'updateService' | 'removeService'> {
   const write = async (change: ServiceChange, lose: readonly string[], call: CallContext, seen?: Version) => {
     if (asksForPlan(change.spec)) await refusePlan(control, change, call.signal);
-    if (control.recordExistingVolumes !== undefined && mayHaveLocalVolumes(change)) {
+    if (control.recordExistingVolumes !== undefined && control.store.view((tx) => mayHaveLocalVolumes(tx, change))) {
       const review = control.store.view((tx) => reviewService(tx, control, change));
       await control.recordExistingVolumes(review, call.signal);
     }
@@ -97,8 +97,8 @@ function changingHandlers(control: ControlContext): Handlers<'createService' | '
 }
 
 /** Spares other services a second review. */
-function mayHaveLocalVolumes({ serviceId: id, spec }: ServiceChange): boolean {
-  return volumePatterns({ id, spec }).length > 0;
+function mayHaveLocalVolumes(tx: ReadTransaction, { serviceId: id, spec }: ServiceChange): boolean {
+  return volumePatterns({ id, spec }).length > 0 || keptRecords(tx, spec).length > 0;
 }
 
 /** Checks a change of a service as the Control service does, without making it. */

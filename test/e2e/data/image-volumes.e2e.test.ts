@@ -161,5 +161,19 @@ requires({ ...MACHINES, newestClients: true, earlierRelease: true })(
       await control('stack rm --volumes --yes notes');
       expect([await volumes(), await m1.docker.ok(words('volume ls -q'))]).toEqual([[], '']);
     });
+
+    it("is kept without a label if the image's own command is a database server", async () => {
+      const [image, row] = ['127.0.0.1:1/own:1', '/var/lib/postgresql/data/row'];
+      const changes = ['VOLUME /var/lib/postgresql/data', 'CMD ["sh", "-c", "sleep 9999; postgres"]'];
+      const container = await w1.docker.ok(words('create busybox true'));
+      await w1.docker.ok(['commit', ...changes.flatMap((change) => ['--change', change]), container, image]);
+      const flags = '-q --no-resolve-image --stop-signal KILL --update-monitor 1s --constraint node.role==worker';
+      await m1.docker.ok(words(`service create --name bare ${flags} --env POSTGRES_PASSWORD=a ${image}`));
+      await inTask('bare', `echo 7 >${row}`);
+      const first = await containerOf('bare');
+      await m1.docker.ok(words('service update -q --env-add TZ=UTC bare'));
+      expect([await inTask('bare', `cat ${row}`), (await containerOf('bare')) === first]).toEqual(['7', false]);
+      expect(await m1.docker.ok(words('service inspect bare'))).not.toMatch(/Mounts|NODE\.id/);
+    });
   },
 );

@@ -11,6 +11,8 @@ import type { TaskAsides } from './task-asides.js';
 import { EngineStamps } from './volume-stamps.js';
 
 interface Inspected extends Pick<ContainerInspect, 'State' | 'Config'> {
+  readonly Path?: string;
+  readonly Args?: readonly string[] | null;
   readonly Mounts?: readonly { readonly Name?: string; readonly Destination: string }[] | null;
   readonly HostConfig?: { readonly Mounts?: readonly { readonly Source?: string; readonly Target: string }[] | null };
 }
@@ -23,7 +25,9 @@ export class EngineContainerFiles implements ContainerFiles {
 
   async imageVolumes(taskName: string, signal: AbortSignal): Promise<ImageVolumes | undefined> {
     const container = await this.engine.find<Inspected>(`${containerPath(taskName)}/json`, signal);
-    return container && { imageVolumes: imageVolumesOf(container), hasRun: container.State.Status !== 'created' };
+    if (container === undefined) return undefined;
+    const commandLine = [container.Path, ...(container.Args ?? [])].join(' ');
+    return { imageVolumes: imageVolumesOf(container), hasRun: container.State.Status !== 'created', commandLine };
   }
 
   setAside(task: Task, signal: AbortSignal): Promise<string | undefined> {

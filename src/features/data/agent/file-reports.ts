@@ -1,6 +1,7 @@
 import { RPC_TIMEOUT_MS } from '../../../agent/deadline.js';
-import { TemporaryError, type ContainerFiles } from '../../../agent/exec/index.js';
+import { TemporaryError, type ContainerFiles, type ImageVolumes } from '../../../agent/exec/index.js';
 import {
+  containerOfSpec,
   stackOf,
   taskName,
   TaskState,
@@ -22,7 +23,8 @@ import {
   type FeatureLog,
 } from '../../../base/index.js';
 import { createClient, type RpcChannel } from '../../../rpc/index.js';
-import { asksToKeepFiles } from '../model/index.js';
+import { asksToKeepFiles, declinesToKeep, keepsRows, programOf, serverIn } from '../model/index.js';
+import { hasFirstStartVariable } from '../model/passwords.js';
 
 /** Time between two rounds. */
 const PERIOD_MS = 5_000;
@@ -68,7 +70,7 @@ export class FileReports {
    * anonymous volumes, so that the container writes to no volume of which the swarm knows nothing.
    */
   stepFor(task: Task): ((signal: AbortSignal) => Promise<void>) | undefined {
-    if (!isWatched(task) || !asksToKeepFiles(task.serviceAnnotations)) return undefined;
+    if (!isWatched(task) || !needsRecord(task)) return undefined;
     return async (signal) => {
       const failure = await this.#admit(task, signal).catch((error: unknown) => {
         // The task starts anyway if the leader does not know the call, as with stock Docker, or if it refuses
@@ -94,7 +96,7 @@ export class FileReports {
     const isStored = Object.entries(imageVolumes).every(([path, name]) => stored?.imageVolumes[path] === name);
     if (isStored && stored?.isUnused === false) return '';
     for (const sibling of siblings) await this.#reportVolumes(sibling, signal);
-    const failure = await this.#send(task, { imageVolumes }, signal, !hasRun);
+    const failure = await this.#send(task, reportOf(found), signal, !hasRun);
     if (failure !== '') return failure;
     await sleep(this.deps.clock, UPDATE_MS, signal);
     throw new TemporaryError('the leader has not updated the task');
@@ -122,7 +124,7 @@ export class FileReports {
     if (taskState(task) < TaskState.RUNNING || task.files !== undefined || this.#reported.has(task.id)) return;
     const found = await this.deps.files.imageVolumes(taskName(task), signal);
     if (found !== undefined && Object.keys(found.imageVolumes).length > 0) {
-      await this.#send(task, { imageVolumes: found.imageVolumes, isUnused: !found.hasRun }, signal);
+      await this.#send(task, { ...reportOf(found), isUnused: !found.hasRun }, signal);
     }
     this.#reported.add(task.id);
   }
@@ -140,11 +142,24 @@ export class FileReports {
 }
 
 /**
- * Whether the node reports the task's files to the leader. It does so if the service asks to keep its files, and also
- * for the first replica of every service of a stack. That service may ask for it later, which the task would not show:
- * a task keeps the labels that its service had when the task was created.
+ * Whether the node reports the task's files to the leader. It does so if they may need a record, and also for the first
+ * replica of every service of a stack. That service may ask to keep them later, which the task would not show: a task
+ * keeps the labels that its service had when the task was created.
  */
-function isWatched({ slot, jobIteration, serviceAnnotations: annotations }: Task): boolean {
+function isWatched(task: Task): boolean {
+  const { slot, jobIteration, serviceAnnotations: annotations } = task;
   if (slot === 0n || jobIteration !== undefined) return false;
-  return asksToKeepFiles(annotations) || (slot === 1n && stackOf({ annotations }) !== undefined);
+  return needsRecord(task) || (slot === 1n && stackOf({ annotations }) !== undefined);
+}
+
+/** Whether the service asks to keep its files, or looks like a database, if only by a variable such as `POSTGRES_DB`. */
+function needsRecord({ serviceAnnotations, spec }: Task): boolean {
+  if (asksToKeepFiles(serviceAnnotations)) return true;
+  const container = containerOfSpec(spec);
+  if (container === undefined || declinesToKeep(serviceAnnotations?.labels)) return false;
+  return keepsRows(programOf(container).serves) || hasFirstStartVariable(container);
+}
+
+function reportOf({ imageVolumes, commandLine }: ImageVolumes) {
+  return { imageVolumes, runsDatabase: keepsRows(serverIn(commandLine)) };
 }

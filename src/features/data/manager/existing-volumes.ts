@@ -102,7 +102,9 @@ export class ExistingVolumes {
         batch.update((tx) => {
           const record = unusedRecord(tx, volume);
           if (record?.nodeId !== nodeId || isRecordedVolume(record, instance)) return;
-          if (instance === undefined && !hasHistory(record)) removeResource(tx, dataResourceName(volume));
+          // The new service mounts a kept volume only for as long as that has its record.
+          const isNeeded = hasHistory(record) || record.keptFor !== undefined;
+          if (instance === undefined && !isNeeded) removeResource(tx, dataResourceName(volume));
           else putDataRecord(tx, random, { ...withOtherFiles(record), isNew: true, check: undefined });
         });
       }
@@ -152,7 +154,8 @@ function nodesToUse(tx: ReadTransaction, service: Service, volume: string, copie
 /** The record that the swarm has made by itself for services that are gone. */
 function unusedRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
   const record = dataRecord(tx, volume);
-  return record?.isUnlabelled && isAtRest(record) && !servicesOf(tx, [volume]).some(isLasting) ? record : undefined;
+  const isUnasked = record?.isUnlabelled === true || record?.keptFor !== undefined;
+  return isUnasked && isAtRest(record) && !servicesOf(tx, [volume]).some(isLasting) ? record : undefined;
 }
 
 function isRecordedVolume(record: DataRecord, instance: VolumeInstance | undefined): boolean {

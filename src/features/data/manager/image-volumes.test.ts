@@ -55,8 +55,11 @@ async function begin(states: Record<string, TaskState>, spec = specOf()) {
     const task = create(TaskSchema, { id, serviceId: 'db', slot: 1n, nodeId, desiredState, status });
     await store.update((tx) => tx.create('task', { ...task, spec: spec.task }));
   }
-  const report = (taskId: string, { isUnused = false, nodeId = 'w1', volume = taskId.repeat(64) } = {}) => {
-    const files = { imageVolumes: { '/data': volume }, isUnused };
+  const report = (
+    taskId: string,
+    { isUnused = false, nodeId = 'w1', volume = taskId.repeat(64), path = '/data', runsDatabase = false } = {},
+  ) => {
+    const files = { imageVolumes: { [path]: volume }, isUnused, runsDatabase };
     const request = create(ReportFilesRequestSchema, { taskId, files, isStarting: states[taskId] === STARTING });
     return store.update((tx) => noteFiles(tx, request, nodeId, random));
   };
@@ -72,17 +75,29 @@ it('mounts the volume in both specs, in its task and in a task without a node', 
 });
 
 it.each([
-  ['postgres:15', '/var/lib/postgresql', 'a'],
-  ['mariadb:11', '/var/lib/mysq', 'a'],
-  ['postgres:15', '/var/lib/postgresql/data', ''],
-  ['postgres:15', '', ''],
-  ['redis:8', '/logs', ''],
-])("keeps for a stack file's %s with a volume at %j: %j", async (image, target, expected) => {
+  ['postgres:15', '/var/lib/postgresql', '/var/lib/postgresql/data', 'a'],
+  ['postgres:15', '', '/var/lib/postgresql/data', 'a'],
+  ['mariadb:11', '/var/lib/mysq', '/var/lib/mysql', 'a'],
+  ['mongo:8', '/data/db', '/data/configdb', ''],
+  ['redis:8', '/logs', '/data', ''],
+])("keeps for a stack file's %s with a volume at %j the one at %s: %j", async (image, target, path, expected) => {
   const mounts = target === '' ? [] : [{ type: Mount_Type.VOLUME, source: 'db', target }];
   const { report, kept } = await begin({ a: RUNNING }, specOf({}, 1n, mounts, image));
-  await report('a');
+  await report('a', { path });
   expect(kept()).toBe(expected);
 });
+
+it.each([
+  [true, 'a'],
+  [false, ''],
+])(
+  'keeps the volume of an image with another name only if its node has seen a server: %s',
+  async (runsDatabase, expected) => {
+    const { report, kept } = await begin({ a: RUNNING }, specOf({}, 1n, [], 'shop/db:1'));
+    await report('a', { path: '/var/lib/mysql', runsDatabase });
+    expect(kept()).toBe(expected);
+  },
+);
 
 it.each(['abc', 'cba', 'bac'])(
   'keeps the volume of the last task that ran, after reports in the order %s',
@@ -120,15 +135,15 @@ it.each([
   const running = await begin({ a: RUNNING });
   for (const { report } of [fresh, running]) await report('a');
   expect(fresh.store.view(dataRecords)).toEqual([]);
-  expect(keptIn(running.store.view((tx) => withKeptVolumes(tx, spec, running.service().spec)).task)).toBe(afterUpdate);
+  expect(keptIn(running.store.view((tx) => withKeptVolumes(tx, spec)).task)).toBe(afterUpdate);
 });
 
 it('does not mount the volume a second time once the user has given it another path', async () => {
-  const { store, report, service } = await begin({ a: RUNNING });
+  const { store, report } = await begin({ a: RUNNING });
   await report('a');
   const keptBeside = (readonly: boolean) => {
     const spec = specOf(COMPOSE, 1n, [{ type: Mount_Type.VOLUME, source: 'a'.repeat(64), target: '/up', readonly }]);
-    return keptIn(store.view((tx) => withKeptVolumes(tx, spec, service().spec)).task);
+    return keptIn(store.view((tx) => withKeptVolumes(tx, spec)).task);
   };
   expect([keptBeside(false), keptBeside(true)]).toEqual(['', 'a']);
 });

@@ -26,8 +26,10 @@ import {
   byLastUse,
   dataRecord,
   declaresMountAt,
+  hasDatabaseInImageVolume,
   keepsImageVolumes,
   keptRecords,
+  mayKeepImageVolumes,
   putDataRecord,
   withHomeCopy,
   withKeptVolumes,
@@ -110,10 +112,12 @@ function concerns(event: ObjectEvent): boolean {
  */
 function keepImageVolumes(tx: WriteTransaction, serviceId: string, random: Random): void {
   const service = tx.get('service', serviceId);
-  if (service === undefined || !keepsImageVolumes(service.spec)) return;
+  if (service?.spec === undefined || !mayKeepImageVolumes(service.spec)) return;
   const tasks = tx.find('task', by.service(serviceId)).filter(({ desiredState }) => desiredState < TaskState.REMOVE);
   const last = lastToRun(tasks);
-  if (last !== undefined && tx.get('node', last.nodeId) !== undefined) recordVolumes(tx, service, last, random);
+  const isOnKnownNode = last !== undefined && tx.get('node', last.nodeId) !== undefined;
+  if (isOnKnownNode && (keepsImageVolumes(service.spec) || hasDatabaseInImageVolume(service.spec, last)))
+    recordVolumes(tx, service, last, random);
   const records = keptRecords(tx, service.spec);
   if (records.length === 0) return;
   mountInSpecs(tx, service);
@@ -155,15 +159,15 @@ function recordVolumes(tx: WriteTransaction, service: Service, task: Task, rando
     const earlier = keptRecords(tx, service.spec).find(({ keptFor }) => keptFor?.target === target);
     if (earlier !== undefined && !(isOnNode(task) && isRunnable(task))) continue;
     if (earlier !== undefined) putDataRecord(tx, random, { ...earlier, keptFor: undefined });
-    const keptFor = { stack, service: nameOf(service), target };
+    const keptFor = { stack, service: nameOf(service), target, serviceId: stack === '' ? service.id : '' };
     const record = withHomeCopy(create(DataRecordSchema, { volume, nodeId: task.nodeId, stack, keptFor }));
     putDataRecord(tx, random, withRunOn(record, task.nodeId));
   }
 }
 
 function mountInSpecs(tx: WriteTransaction, service: Service): void {
-  const spec = service.spec && withKeptVolumes(tx, service.spec, service.spec);
-  const previousSpec = service.previousSpec && withKeptVolumes(tx, service.previousSpec, spec);
+  const spec = service.spec && withKeptVolumes(tx, service.spec);
+  const previousSpec = service.previousSpec && withKeptVolumes(tx, service.previousSpec);
   if (spec === service.spec && previousSpec === service.previousSpec) return;
   if (service.spec !== undefined && spec !== undefined) inheritReads(service.spec, spec);
   tx.update('service', { ...service, spec, previousSpec });

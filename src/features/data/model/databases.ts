@@ -87,6 +87,11 @@ export const DATABASES: readonly Database[] = [
   },
 ];
 
+/** Whether nobody runs this kind of database without needing its files. Redis and etcd often run as caches. */
+export function keepsRows(database: Database | undefined): boolean {
+  return database?.firstStartVariables !== undefined;
+}
+
 export function databaseNamed(name: string): Database | undefined {
   return DATABASES.find((database) => database.name === name);
 }

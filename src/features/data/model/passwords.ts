@@ -1,5 +1,6 @@
 import { containerOfSpec, type ContainerSpec, type SecretReference, type ServiceSpec } from '../../../api/index.js';
 import { cutAt } from '../../../base/index.js';
+import { DATABASES } from './databases.js';
 import { servedFiles } from './servers.js';
 
 const PASSWORD_VARIABLE = /(PASSWORD|PASSWD|PASSPHRASE|(^|_)(PASS|SECRET|TOKEN)|_PWD|_KEY(_BASE)?)$/i;
@@ -51,6 +52,13 @@ export function firstStartVariablesOf(spec: ServiceSpec | undefined): ReadonlyMa
     variablesOf(container)
       .filter(([name]) => pattern?.test(withoutFileSuffix(name)))
       .map(([name, value]) => [name, secretAt(container, value)?.secretId ?? value]),
+  );
+}
+
+/** Whether the container has such a variable for any kind of database. Its clients may have the same. */
+export function hasFirstStartVariable(container: ContainerSpec): boolean {
+  return variablesOf(container).some(([name]) =>
+    DATABASES.some(({ firstStartVariables }) => firstStartVariables?.test(withoutFileSuffix(name))),
   );
 }
 

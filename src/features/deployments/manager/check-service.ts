@@ -7,7 +7,9 @@ import {
   type ServiceSpec,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
+import { keptMountsOf } from '../../../specs/kept-mounts.js';
 import { checkLossesNamed, LOSE_LABEL } from '../../../specs/losses.js';
+import { memberOf } from '../../../specs/members.js';
 import { sameTaskSpec } from '../../../specs/task-dirty.js';
 import { type ReadTransaction } from '../../../store/index.js';
 import { withCurrentNames } from '../../secret-versions/manager/index.js';
@@ -53,11 +55,13 @@ export function checkServiceLosses(
   );
 }
 
-/** The creation and the scaling of a service outside stacks lose nothing. */
+/** Outside stacks, the creation of a service loses nothing, and scaling affects only a kept volume or a member. */
 function mayLose({ before, after }: ServiceRequest): boolean {
   if (stackOf(after.spec) !== undefined) return true;
   if (before === undefined) return false;
   return (
+    keptMountsOf(before.spec?.task).length > 0 ||
+    memberOf(before) !== undefined ||
     changesLabels({ name: nameOf(after), old: before, next: after }) ||
     !sameTaskSpec(before.spec?.task, after.spec?.task)
   );

@@ -7,6 +7,7 @@ import { leftVolumes, rollbackAdvice, unusedKeptVolumes, volumesOfRemovedService
 import { movedMounts } from './moved-mounts.js';
 import { volumesOfRemovedSlots } from './removed-slots.js';
 import { changedCopies } from './spread-copies.js';
+import { unkeptDatabases } from './unkept-databases.js';
 import { unreadFiles } from './unread-files.js';
 
 /** Finds each copy of a volume, each database and each directory that a change leaves behind. */
@@ -23,6 +24,7 @@ export function changedVolumes(change: Change): readonly Problem[] {
     ...[...movedMounts(change), ...unreadFiles(change)].filter(
       (one) => !named.some(({ loss }) => loss?.name === one.loss?.name),
     ),
+    ...unkeptDatabases(change),
     ...unusedKeptVolumes(change),
     ...volumesOfRemovedService(change),
     ...changedCopies(change),

@@ -246,7 +246,7 @@ function draftUpdate(
   // Revisions store no registry login.
   const withCredentials = withKeptLogin(restoredSpec(tx, earlier, now, wanted), now);
   const prepared = deps.prepare(withProxyNetwork(tx, withCredentials), now);
-  const spec = withStoredRequests(withKeptVolumes(tx, prepared, now.spec), now);
+  const spec = withStoredRequests(withKeptVolumes(tx, prepared), now);
   // If this service's own update asked for the rollback, the transaction has written the service once already. Start
   // from the service as it was before that. Otherwise the restored spec would get the same version as the next update's
   // spec, and the two would be taken for the same spec.
@@ -268,7 +268,7 @@ function draftCreation(tx: WriteTransaction, earlier: Service, wanted: Rollback,
   if (tx.find('service', by.name(nameOf(earlier))).length > 0) {
     throw cannotGoBack(wanted.stack, wanted.target, `service ${nameOf(earlier)} belongs to something else now`);
   }
-  const withVolumes = withKeptVolumes(tx, restoredSpec(tx, earlier, undefined, wanted), undefined);
+  const withVolumes = withKeptVolumes(tx, restoredSpec(tx, earlier, undefined, wanted));
   const spec = deps.prepare(withProxyNetwork(tx, withVolumes), undefined);
   const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
   return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
