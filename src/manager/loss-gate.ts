@@ -1,7 +1,12 @@
 import { containerOfSpec, nodeName, stackOf } from '../api/index.js';
 import { argv, commandLine } from '../base/index.js';
 import type { DataServer } from '../features/data/manager/index.js';
-import { checkServiceLosses, lossesOfSecret, type NodeLosses } from '../features/deployments/manager/index.js';
+import {
+  checkServiceLosses,
+  lossesOfRepositorySecret,
+  lossesOfSecret,
+  type NodeLosses,
+} from '../features/deployments/manager/index.js';
 import type { ExplainServer } from '../features/explain/manager/index.js';
 import { checkLossesNamed, LOSE_LABEL, lossIdsInLabel } from '../specs/losses.js';
 import type { LossGate } from './control-api/index.js';
@@ -24,7 +29,7 @@ export function createLossGate(
     },
     checkSecretData: (tx, old, data, named) =>
       checkLossesNamed(
-        lossesOfSecret(tx, old, data),
+        [...lossesOfSecret(tx, old, data), ...lossesOfRepositorySecret(tx, old, data)],
         named,
         (ids) => `give the secret the label ${LOSE_LABEL}=${ids} in this change`,
       ),

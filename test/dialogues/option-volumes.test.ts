@@ -72,7 +72,7 @@ it('takes a directory along when its group moves, but not for the label alone', 
   for (const name of ['files', 'db'])
     await run(`service update ${name} --label-add com.swarmkit.group=app --label-rm com.swarmkit.data`, 'advance 10s');
   expect(running()).toEqual(['db w2', 'files w1']);
-  await run('data move pg --to w1', 'advance 30s', 'nodes w3', 'data move pg --to w3', 'advance 30s');
+  await run('data move pg --to w1', 'advance 30s', 'nodes w3', 'data move pg --to w3 --lose PRINTED', 'advance 30s');
   expect([records(), running()]).toEqual([
     ['directory w3', 'pg w3'],
     ['db w3', 'files w3'],
@@ -90,10 +90,11 @@ it('takes a tmpfs and its other users along when the data move', async () => {
   ]);
 });
 
-it('moves a service that also binds a directory, which every node may have, and says that it is not copied', async () => {
+it('moves a service that also binds a directory, which is not copied, only if the request names that', async () => {
   await create('db', ['pg', 'directory'], 'stay');
   await run('nodes w2');
-  expect(await dialogue.answer('data move pg --to w2')).toContain('warning: volume directory is a directory');
+  expect(await dialogue.answer('data move pg --to w2')).toContain('data move pg --to w2 --lose directory@');
+  await dialogue.answer('data move pg --to w2 --lose PRINTED');
   expect([records(), running()]).toEqual([['directory w2', 'pg w2'], ['db w2']]);
 });
 

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { RESTIC_IMAGE } from '../../../src/features/backups/model/index.js';
 import { changeProjectWithVolumes } from '../../support/compose/compose-volumes.js';
 import { runCommand, words, type CommandResult } from '../../support/engines/docker-cli.js';
@@ -359,7 +360,9 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     expect(await control('data backup shop_pg')).toBe('shop_pg is backed up\n');
 
     await writeRepository('wrong');
-    await deploy(0, '--detach');
+    const refusal = await deploy(1, '--detach');
+    expect(refusal).toContain('--lose RESTIC_PASSWORD@');
+    await deploy(0, `--detach --lose ${printedIds(refusal)}`);
     await expect(control('data backup shop_pg')).rejects.toThrow('correct RESTIC_PASSWORD');
     await eventually(async () => expect(await doctor()).toMatch(/backup of volume shop_pg failed[^]*password/));
     await writeRepository('pa$$ #1');

@@ -4,7 +4,8 @@ export const FLAG_REASONS: Readonly<Record<string, readonly string[]>> = {
     `stack deploy --yes, stack remove --yes, stack rollback --yes, service update --yes, service scale --yes,
     service rollback --yes, data assign --yes, data prune --yes, data restore --yes, node drain --yes,
     stack deploy --lose, stack remove --lose, stack rollback --lose, service create --lose, service update --lose,
-    service scale --lose, service rollback --lose, service remove --lose, data assign --lose, node remove --lose`,
+    service scale --lose, service rollback --lose, service remove --lose, data assign --lose, data move --lose,
+    node remove --lose`,
   ),
 
   'It only says whether and how long the command waits. The user adds a limit wherever it does not detach.': flags(

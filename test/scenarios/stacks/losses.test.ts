@@ -4,6 +4,7 @@ import { assert, describe, expect, it } from 'vitest';
 import { Data, withLabels } from '../../../src/api/index.js';
 import { errorText, NEVER } from '../../../src/base/index.js';
 import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
+import { BACKUP_FAILURES } from '../../../src/features/backups/model/index.js';
 import { createClient } from '../../../src/rpc/index.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
 import { LOSE_LABEL } from '../../../src/specs/losses.js';
@@ -14,11 +15,12 @@ const CALL = { signal: NEVER };
 /** With this flag, a test's command runs only once. */
 const STALE = '--lose shop_kv@000000';
 
+const KV = { image: 'kv:1', restart: 'always', volumes: [{ type: 'volume' as const, source: 'kv', target: '/kv' }] };
+
 /** The volume `shop_kv` has a row on w2. */
 async function start() {
   const swarm = await new ComposeSwarm().start(['m1', 'w2', 'w3']);
-  const kv = { image: 'kv:1', restart: 'always', volumes: [{ type: 'volume' as const, source: 'kv', target: '/kv' }] };
-  const file = swarm.checkOut({ file: { services: { kv }, volumes: { kv: {} } }, tracked: [] });
+  const file = swarm.checkOut({ file: { services: { kv: KV }, volumes: { kv: {} } }, tracked: [] });
   await swarm.succeed(`data assign shop_kv --node w2 --yes ${STALE}`);
   await swarm.succeed(`stack deploy shop --yes --file ${file}`);
   swarm.files('w2', 'shop_kv')?.push('row');
@@ -91,4 +93,40 @@ describe('the removal of a node', () => {
     await swarm.cluster.wait(control.updateNode({ nodeId: node.id, nodeVersion: node.meta?.version, spec }, CALL));
     expect(await refusalOf(control.removeNode(request, CALL))).toBe('');
   });
+});
+
+it('refuses another password for a repository once a backup has the present one', async () => {
+  const { swarm } = await start();
+  const withKeys = (command: string, repository: string, password: string) => {
+    swarm.shell.files.set('/keys', `RESTIC_REPOSITORY=${repository}\nRESTIC_PASSWORD=${password}\n`);
+    return swarm.run(`${command} --file /keys`);
+  };
+  const backUp = (secret: string, exitCode = 0) => {
+    swarm.script = ({ jobIteration }) => (jobIteration === undefined ? {} : { runMs: 500, exitCode });
+    return swarm.run(`data backup shop_kv --schedule @yearly --test-schedule off --secret ${secret}`);
+  };
+  await withKeys('secret create keys --label com.swarmkit.versions=3', '/a', 'mistyped');
+  await backUp('keys', BACKUP_FAILURES.password.exitCode);
+  expect(await withKeys('secret update keys', '/a', 'corrected')).toMatchObject({ code: 0 });
+  expect(await backUp('keys')).toMatchObject({ code: 0 });
+  expect((await withKeys('secret update keys', '/a', 'other')).text).toContain('RESTIC_PASSWORD@');
+  await withKeys('secret create other', '/a', 'other');
+  expect((await backUp('other')).text).toContain('RESTIC_PASSWORD@');
+  expect(await withKeys('secret update keys', '/b', 'other')).toMatchObject({ code: 0 });
+});
+
+it("refuses a deployment whose restic.env has another password than the project's backups", async () => {
+  const swarm = await new ComposeSwarm().start();
+  swarm.script = ({ jobIteration }) => (jobIteration === undefined ? {} : { runMs: 500 });
+  const labels = { 'com.swarmkit.backup': '@yearly', 'com.swarmkit.backup.test': 'off' };
+  const project = { file: { services: { kv: KV }, volumes: { kv: { labels } } }, tracked: ['restic.env'] };
+  const deploy = (password: string, flags = '') => {
+    swarm.shell.files.set('/srv/shop/restic.env', `RESTIC_REPOSITORY=/a\nRESTIC_PASSWORD=${password}\n`);
+    return swarm.run(`stack deploy shop --yes --file ${swarm.checkOut(project, '/srv/shop')} ${flags}`);
+  };
+  expect(await deploy('first')).toMatchObject({ code: 0 });
+  await swarm.succeed('data backup shop_kv');
+  const { text } = await deploy('other');
+  expect(text).toContain('--lose RESTIC_PASSWORD@');
+  expect(await deploy('other', `--lose ${printedIds(text)}`)).toMatchObject({ code: 0 });
 });

@@ -129,6 +129,13 @@ describe('a group of three', () => {
     expect((await send('DELETE', `/services/${second?.id}`)).text).toContain('--lose db.majority@');
   });
 
+  it('keeps its majority through scaling to 0, unless a deployment stops all members', async () => {
+    const swarm = await deployed();
+    await swarm.succeed('service scale shop_db1=0 --yes --lose none');
+    expect((await swarm.run('service scale shop_db2=0 --yes --lose none')).text).toContain('--lose db.majority@');
+    await swarm.succeed(`${deployment(swarm, '1', { db1: 0, db2: 0, db3: 0 })} --yes --lose none`);
+  });
+
   it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);

@@ -62,7 +62,7 @@ interface ListFlags {
   readonly old?: boolean;
 }
 
-interface MoveFlags extends WaitFlags {
+interface MoveFlags extends WaitFlags, ConsentFlags {
   readonly to?: string;
   readonly replace?: boolean;
   readonly ignoreRoom?: boolean;
@@ -99,6 +99,7 @@ export function addDataCommands(program: Program): void {
           'do not wait until the tasks run; the copy still needs this command, and ends with it',
         ),
         new Option('--timeout <duration>', 'give up after this time; that cancels an unfinished copy'),
+        loseOption(),
         // A move asks nothing, but scripts pass this flag to every command that changes data.
         new Option('-y, --yes').hideHelp(),
       ],
@@ -206,7 +207,14 @@ async function move(session: Session, volumes: readonly string[], flags: MoveFla
   const node = await resolveReadyNode(session, flags.to);
   const replace = flags.replace === true;
   const ignoreRoom = flags.ignoreRoom === true;
-  const request = { volumes: [...volumes], nodeId: node.id, replace, ignoreRoom, stallMs };
+  const request = {
+    volumes: [...volumes],
+    nodeId: node.id,
+    replace,
+    ignoreRoom,
+    stallMs,
+    lose: [...(flags.lose ?? [])],
+  };
   await moveAndShow(session, request, flags.to, { detach: flags.detach === true, isResult: true });
 }
 

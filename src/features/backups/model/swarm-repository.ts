@@ -71,9 +71,14 @@ export function repositoryOfJob(tx: ReadTransaction, job: Pick<Service, 'spec'>)
 
 /** Whether the job mounts a restic.env. */
 export function hasOwnRepository(spec: ServiceSpec | undefined): boolean {
+  return ownKeysId(spec) !== undefined;
+}
+
+/** The id of the secret that the job mounts as its restic.env. */
+export function ownKeysId(spec: ServiceSpec | undefined): string | undefined {
   const paths = [SECRET_FILE, `/run/secrets/${SECRET_FILE}`];
   const secrets = containerOfSpec(spec?.task)?.secrets ?? [];
-  return secrets.some(({ target }) => target.case === 'file' && paths.includes(target.value.name));
+  return secrets.find(({ target }) => target.case === 'file' && paths.includes(target.value.name))?.secretId;
 }
 
 /** Whether it is an internal secret with the keys of the swarm's repository or of a DNS provider. */

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   CopyStanding,
   create,
+  DataLossSchema,
   isOnNode,
   VolumeCopySchema,
   type DataLoss,
@@ -12,6 +13,7 @@ import {
 } from '../../../api/index.js';
 import {
   Code,
+  commandLine,
   errorText,
   HOUR_MS,
   newId,
@@ -22,8 +24,18 @@ import {
   type LinkedController,
 } from '../../../base/index.js';
 import type { Tunnel } from '../../../rpc/index.js';
+import { checkLossesNamed, withLossId } from '../../../specs/losses.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { asideName, dataRecord, isNodeLost, nodeTrouble, replacementLoss, type KnownCopy } from '../model/index.js';
+import {
+  asideName,
+  dataRecord,
+  isNodeLost,
+  moveCommand,
+  nodeTrouble,
+  replacementLoss,
+  stateOfVolume,
+  type KnownCopy,
+} from '../model/index.js';
 import { checkSourceOfMove } from './checks.js';
 import { FULL_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
@@ -101,7 +113,7 @@ export class Move {
     checkReplacement(this.request, existing, found[0]?.to.nodeName ?? '');
     const pairs = await checkReadiness(found, this.request, this.deps, this.signal);
     const targetName = pairs[0]?.to.nodeName ?? '';
-    this.#warnOfDirectories(targetName);
+    this.#checkDirectories(targetName);
     if (existing.length > 0) await this.#judgeReplaced(existing);
     const sources = [...new Set(pairs.map(({ from }) => from.nodeName))].join(' and ');
     const abandoned = rethrowWith(`The move is abandoned, and the data stay on ${sources}`);
@@ -166,15 +178,25 @@ export class Move {
     checkServicesCanRun(tx, { volumes: this.#volumes, nodeId: this.request.nodeId }, this.deps.obstacleOn);
   }
 
-  #warnOfDirectories(to: string): void {
-    const bound = this.deps.store.view((tx) =>
-      withCompanions(tx, this.#volumes).filter((volume) => isDeclaredAs(tx, volume, 'bound')),
+  /** A volume that its options bind to a directory follows without its files. Only the user knows what the target has. */
+  #checkDirectories(to: string): void {
+    const { nodeId, replace, lose } = this.request;
+    const losses = this.deps.store.view((tx) =>
+      withCompanions(tx, this.#volumes)
+        .filter((name) => isDeclaredAs(tx, name, 'bound') && (dataRecord(tx, name)?.nodeId ?? nodeId) !== nodeId)
+        .map((name) => {
+          const text = `volume ${name} is a directory of the host, so tasks would get what ${to} has there`;
+          const loss = create(DataLossSchema, {
+            name,
+            isUncertain: true,
+            text,
+            remedy: 'first copy its files yourself',
+          });
+          return withLossId(loss, `${stateOfVolume(tx, name)} ${nodeId}`);
+        }),
     );
-    for (const volume of bound) {
-      this.deps.reportWarning(
-        `volume ${volume} is a directory of the machine, and is not copied: ${to} must have its files`,
-      );
-    }
+    const command = commandLine(moveCommand(this.request.volumes, to, replace ? this.request.volumes : []));
+    checkLossesNamed(losses, lose, (ids) => `run ${command} --lose ${ids}`);
   }
 
   /** Finds out what the target holds in the volumes that the move replaces, and warns if that is more than others do. */

@@ -3,6 +3,7 @@ export { basisOf } from './basis.js';
 export { lostMajorities } from './checks/member-changes.js';
 export { NodeLosses } from './node-losses.js';
 export { lossesOfSecret } from './checks/passwords.js';
+export { lossesOfRepositorySecret } from './checks/repository-passwords.js';
 export { checkServiceLosses, checkServiceRequest } from './check-service.js';
 export { needsForecast } from './checks/stranded.js';
 export { DeploymentServer, type DeploymentDeps } from './deployment-server.js';

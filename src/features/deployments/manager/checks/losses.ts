@@ -8,6 +8,7 @@ import { isRollback, problemWith, writtenServices, type Change, type Problem } f
 import { keepsRunning } from './left-volumes.js';
 import { lostPasswords } from './lost-passwords.js';
 import { replicaBackups } from './replica-backups.js';
+import { changedRepositoryPasswords } from './repository-passwords.js';
 
 const { SETTING, BACKUP } = DataLoss_Kind;
 
@@ -56,7 +57,8 @@ export function losses(change: Change): readonly Problem[] {
       const text = `${removes} the backup schedule of the volume ${volume}`;
       return problemWith(service, lossOfKind(BACKUP, `${volume}.backups`, text, 'to keep it, declare it as before'));
     });
-  return [...opened, ...passwords, ...domains, ...schedules, ...replicaBackups(change)];
+  const backups = [...schedules, ...changedRepositoryPasswords(change), ...replicaBackups(change)];
+  return [...opened, ...passwords, ...domains, ...backups];
 }
 
 function domainsOf({ spec }: Service): readonly string[] {

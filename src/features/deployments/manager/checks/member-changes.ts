@@ -32,7 +32,7 @@ type Networks = ReturnType<typeof serviceNetworks>;
 export function cutOffMembers(change: Change): readonly Problem[] {
   const { tasksOf } = swarmBefore(change);
   return writtenServices(change).flatMap(({ name, old, next }) => {
-    if (old === undefined || memberOf(next) === undefined) return [];
+    if (old === undefined || memberOf(next) === undefined || isScaledToZero(next)) return [];
     const running = [old, ...fellowMembers(next, change.after)].flatMap((service) =>
       tasksOf(service.id)
         .filter(isUp)
@@ -58,9 +58,10 @@ export function cutOffMembers(change: Change): readonly Problem[] {
 export function removedMembers(change: Change): readonly Problem[] {
   const remaining = new Map(change.after.map((service) => [service.id, service]));
   const leaving = change.before.filter((service) => takesTasksFromGroup(service, remaining.get(service.id)));
-  const removed = change.before.filter(({ id }) => !remaining.has(id));
-  const majorities = lostMajorities(removed, swarmBefore(change)).filter(
-    ({ service }) => fellowMembers(service, change.after).length > 0,
+  const isGone = (service: Service | undefined): boolean => service === undefined || isScaledToZero(service);
+  const stopped = change.before.filter((service) => !isGone(service) && isGone(remaining.get(service.id)));
+  const majorities = lostMajorities(stopped, swarmBefore(change)).filter(
+    ({ service }) => !fellowMembers(service, change.after).every(isGone),
   );
   return [
     ...leaving.flatMap((service) => forgottenFailure(change, service)),
@@ -107,9 +108,9 @@ export function lostMajorities(
     const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
     if (stopping.length === 0 || staying.filter(isRunning).length > members.length / 2) return [];
     const group = memberOf(first) ?? '';
-    const text = `removing ${listOf(stopping.map(({ name }) => name))} leaves ${group} without a healthy majority`;
+    const text = `stopping ${listOf(stopping.map(({ name }) => name))} leaves ${group} without a healthy majority`;
     const remedy = staying.every(isRunning)
-      ? 'remove or replace one member at a time'
+      ? 'remove or replace one member at a time; to stop them all, use swarmctl stack stop'
       : 'first repair the other members';
     return {
       service: first,

@@ -90,6 +90,12 @@ describe('a change must name', () => {
       { ...at('v:/app/data'), env: ['DIR=/app/data'] },
       { ...at('v:/app'), env: ['DIR=/app/data'] },
     ],
+    [
+      'a path that only an unrelated setting names',
+      ['v'],
+      { ...at('v:/data'), env: ['DIR=/data'] },
+      { ...at('v:/srv'), env: ['DIR=/data', 'HOME=/srv'] },
+    ],
     ['the return to a mistake', ['v'], at('v:/data'), at('v:/dat'), at('v:/data'), at('v:/dat')],
   ])('%s', async (_, names, ...versions) => {
     expect(await lost(versions)).toEqual(names);

@@ -68,16 +68,20 @@ function showsSameFiles(one: Mount, other: Mount): boolean {
 }
 
 /**
- * Whether the program will look at the new path: a new setting names it, a rollback takes the setting for the present
- * path back, the service's first task had that path, or the files move to where a database keeps them.
+ * Whether the program will look at the new path: a new setting names it and none still names the old one, a rollback takes
+ * the setting for the present path back, the service's first task had that path, or the files move to where a database
+ * keeps them.
  */
 function isFollowed(change: Change, { old, next }: Succession, { from, to }: Move): boolean {
   const [before, after] = [namedPaths(change, old), namedPaths(change, next)];
   const isNamedIn = (paths: ReadonlySet<string>, { target }: Mount): boolean =>
     [...paths].some((path) => isWithin(path, target));
+  const unmounted = [...after].filter(
+    (path) => !mountsOf(next.spec?.task).some(({ target }) => isWithin(path, target)),
+  );
   const first = byLastUse(change.facts.tasks.filter(({ serviceId }) => serviceId === old.id)).at(-1);
   return (
-    isNamedIn(after.difference(before), to) ||
+    (isNamedIn(after.difference(before), to) && !isNamedIn(before.intersection(new Set(unmounted)), from)) ||
     (isRollback(change.kind) && isNamedIn(before.difference(after), from)) ||
     mountsOf(first?.spec).some((mount) => showsSameFiles(mount, to)) ||
     (databaseAt(to.target) !== undefined && databaseAt(from.target) === undefined)
