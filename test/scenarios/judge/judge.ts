@@ -28,6 +28,8 @@ export interface JudgedWorld {
   served(): readonly Copy[];
   /** Whether the swarm can ask the node what it has. Absent if the simulator cannot tell. */
   answers?(node: string): boolean;
+  /** Whether the user has removed the node, so that its copies are no longer the swarm's. */
+  hasLeft?(node: string): boolean;
 }
 
 /** The rows that the user has been told of, or has given up by their own hand. */
@@ -176,7 +178,9 @@ export class Judge {
     this.#unchecked = certain.filter(({ fate }) => fate !== DataLoss_Fate.DELETED);
     for (const loss of certain.filter(({ fate }) => fate === DataLoss_Fate.DELETED)) {
       const place = placeOf({ name: loss.name, node: loss.hostname });
-      const holders = this.world.copies().filter(({ files }) => contains(files, this.filesOf(loss)));
+      const holders = this.world
+        .copies()
+        .filter(({ node, files }) => this.world.hasLeft?.(node) !== true && contains(files, this.filesOf(loss)));
       const [other] = holders.some((one) => placeOf(one) === place) ? [] : holders;
       if (other !== undefined) this.#breaksBy(loss, `${placeOf(other)} has all of ${place}`);
     }

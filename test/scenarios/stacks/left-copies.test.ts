@@ -562,6 +562,12 @@ describe('a folder whose volume was removed', () => {
     expect((await swarm.run(line(uploadsFile(), 'store'))).text).toContain(`${DIRECTORY} on m1 is outdated`);
   });
 
+  it('stays known when the stack is removed with its volumes', async () => {
+    const { swarm, run } = await startWithoutVolume();
+    await run('stack rm shop --volumes --yes');
+    expect(swarm.cluster.view(dataRecords)).toMatchObject([{ volume: VOLUME }]);
+  });
+
   it('is named by the doctor, which does not call its files gone', async () => {
     const { swarm, run } = await startWithoutVolume();
     await run('service scale shop_web=1 --detach');

@@ -57,6 +57,15 @@ describe('data assign', () => {
     await swarm.succeed(`data assign shop_kv --node w2 --yes ${STALE}`);
   });
 
+  it('needs no name to leave a node on which no task has created the volume, even if that is lost', async () => {
+    const { swarm } = await start();
+    await swarm.succeed('service scale shop_kv=0');
+    await swarm.succeed('data assign shop_kv --node w3 --yes');
+    swarm.cluster.crash(swarm.machine('w3'), 'machine');
+    await swarm.cluster.step(60_000);
+    await swarm.succeed(`data assign shop_kv --node w2 --yes ${STALE}`);
+  });
+
   it('keeps the source of an earlier move contained for as long as the copy that it has left exists', async () => {
     const { swarm } = await start();
     await swarm.succeed('data move shop_kv --to w3');
@@ -79,6 +88,35 @@ describe('the removal of a node', () => {
     const { code, text } = await swarm.run(`node rm w2 --force ${STALE}`);
     expect([code, text]).toEqual([1, expect.stringMatching(/swarmctl data move shop_kv[^]*--lose shop_kv@/)]);
     await swarm.succeed('data move shop_kv --to w3');
+    await swarm.succeed(`node rm w2 --force ${STALE}`);
+  });
+
+  it('needs no name for the stale ids of a machine that has joined again twice', async () => {
+    const { swarm, nodeId } = await start();
+    const machine = swarm.machine('w2');
+    const staleIds: string[] = [];
+    for (let count = 0; count < 2; count++) {
+      await swarm.cluster.step(10_000);
+      staleIds.push(nodeId('w2'));
+      swarm.cluster.crash(machine, 'machine');
+      machine.wipe();
+      swarm.cluster.start(machine);
+      await swarm.cluster.step(60_000);
+    }
+    await swarm.succeed(`data assign shop_kv --node ${nodeId('w2')} --yes ${STALE}`);
+    for (const id of staleIds) await swarm.succeed(`node rm ${id} --force ${STALE}`);
+  });
+
+  it("needs no name for a removed stack's volume while that is empty", async () => {
+    const { swarm } = await start();
+    await swarm.succeed('stack rm shop');
+    const files = swarm.files('w2', 'shop_kv') ?? [];
+    files.length = 0;
+    await swarm.succeed('data ls');
+    files.push('row');
+    expect((await swarm.run(`node rm w2 --force ${STALE}`)).code).toBe(1);
+    files.length = 0;
+    await swarm.cluster.step(10_000);
     await swarm.succeed(`node rm w2 --force ${STALE}`);
   });
 

@@ -47,7 +47,10 @@ export class WritingStage<App extends Application> implements ShellStage, Faulty
     this.swarm = new ComposeSwarm(seed, ({ clock }) => (print ? [(this.#trace = new DialogueTrace(clock))] : []));
     const copies = () => nodes.flatMap((node) => copiesOn(node, this.executorOf(node)));
     const answers = (node: string) => nodes.includes(node) && this.isOn(node) && !this.swarm.isDown(node);
-    this.judge = new Judge({ copies, served: () => this.writers.served, answers }, ({ rule }) =>
+    const hasLeft = (node: string) =>
+      nodes.includes(node) &&
+      this.swarm.cluster.view((tx) => tx.get('node', this.swarm.machine(node).nodeId)) === undefined;
+    this.judge = new Judge({ copies, served: () => this.writers.served, answers, hasLeft }, ({ rule }) =>
       this.note(`# breach: ${rule}`),
     );
     this.writers = new Writers(this.swarm, this.judge, () => this.application);

@@ -17,13 +17,13 @@ import { adoptedProjects } from '../model/adopted-projects.js';
 import { planHandback } from './handback-plan.js';
 
 /** The project's node is w1, and has a volume pg too. The current one is on w2. */
-async function planWith(earlierNodeIds: string[]) {
+async function planWith(earlierNodeIds: string[], state = NodeStatus_State.READY) {
   const store = new MemoryStore({}, { clock: new SimClock() });
   const random = new SeededRandom(1);
   await store.update((tx) => {
     for (const id of ['w1', 'w2']) {
       const description = { hostname: id, engine: { labels: abilityLabels([PROTOCOL_LEVEL]) } };
-      tx.create('node', create(NodeSchema, { id, description, status: { state: NodeStatus_State.READY } }));
+      tx.create('node', create(NodeSchema, { id, description, status: { state } }));
     }
     const copies = earlierNodeIds.map((id) => leftCopy('pg', id));
     putDataRecord(tx, random, create(DataRecordSchema, { volume: 'pg', nodeId: 'w2', stack: 'shop', copies }));
@@ -42,4 +42,9 @@ it('replaces the copy that a move has left', async () => {
 it('refuses to replace a volume that the stack has never used', async () => {
   const refusals = [expect.stringContaining('w1 has a volume pg that the stack has never used')];
   expect(await planWith([])).toMatchObject({ refusals, moves: [] });
+});
+
+it('advises no move that would be refused', async () => {
+  const { refusals } = await planWith([], NodeStatus_State.DOWN);
+  expect(refusals).toEqual([expect.not.stringContaining('--replace')]);
 });

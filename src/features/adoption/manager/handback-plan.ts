@@ -76,7 +76,7 @@ export function planHandback(tx: ReadTransaction, stack: string, answers: NodeAn
   const jobs = servicesOf(tx, released).filter((service) => isDeclared(service) && stackOf(service.spec) !== stack);
   const refusals = [
     ...locationRefusals(tx, data, location, answers),
-    ...existing.flatMap((stackVolume) => volumeRefusal(tx, stackVolume, location) ?? []),
+    ...existing.flatMap((stackVolume) => volumeRefusal(tx, data, stackVolume, location, deps) ?? []),
     ...deliveries.flatMap((delivery) => nameRefusal(tx, delivery) ?? []),
     ...deliveries.flatMap(({ to, isInPlace }) => {
       if (to.case !== 'directory' || isInPlace) return [];
@@ -188,7 +188,13 @@ function locationRefusals(
   return [`the volumes are on several nodes, and the swarm does not know where Compose will run: first run ${steps}`];
 }
 
-function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }: ProjectLocation): string | undefined {
+function volumeRefusal(
+  tx: ReadTransaction,
+  data: StackData,
+  stackVolume: StackVolume,
+  { nodeId }: ProjectLocation,
+  deps: PlanDeps,
+): string | undefined {
   const { record, copies, sharedWith } = stackVolume;
   const { volume } = record;
   const node = nodeName(tx, nodeId);
@@ -198,11 +204,17 @@ function volumeRefusal(tx: ReadTransaction, stackVolume: StackVolume, { nodeId }
   if (nodeId === '' || record.nodeId === nodeId) return undefined;
   const move = commandLine(moveCommand([volume], node, replaceableOn(tx.get('node', nodeId), [record])));
   const replacement = commandLine(moveCommand([volume], node, [volume]));
+  const unlessRefused = (advice: string): string => {
+    const planned = plannedMove(tx, data, { volumes: [volume], nodeId }, deps);
+    return typeof planned === 'string' ? planned : advice;
+  };
   if (sharedWith !== undefined)
-    return `service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`;
+    return unlessRefused(`service ${sharedWith} uses volume ${volume} too: to take it along, first run ${move}`);
   const copy = copies.get(nodeId);
   if (copy === undefined || earlierNodesOf(record).includes(nodeId)) return undefined;
-  return `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`;
+  return unlessRefused(
+    `${node} has a volume ${volume} that the stack has never used: to replace it, first run ${replacement}`,
+  );
 }
 
 function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | undefined {
@@ -212,27 +224,34 @@ function nameRefusal(tx: ReadTransaction, { volume, to }: Delivery): string | un
 }
 
 /** The moves that bring the volumes to the project's node, or the reason why one would be refused. */
-function movesOf(
-  tx: ReadTransaction,
-  { stack, volumes, services }: StackData,
-  { nodeId }: ProjectLocation,
-  deps: PlanDeps,
-) {
+function movesOf(tx: ReadTransaction, data: StackData, { nodeId }: ProjectLocation, deps: PlanDeps) {
+  const { volumes } = data;
   const moves: Record<'volumes' | 'replaced', string[]>[] = [];
   const isReplaced = (name: string): boolean =>
     volumes.some(({ record, copies }) => record.volume === name && copies.get(nodeId)?.hasDriver === false);
   for (const { record } of volumes) {
     if (record.nodeId === nodeId || moves.some((move) => move.volumes.includes(record.volume))) continue;
-    try {
-      const names = planMove(tx, { volumes: [record.volume], nodeId }, deps.obstacleOn).map(({ volume }) => volume);
-      moves.push({ volumes: names, replaced: names.filter(isReplaced) });
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      const stop = `. To move the data while nothing runs, first run ${commandLine(argv`swarmctl stack rm ${stack}`)}`;
-      return error.message + (services.length > 0 ? stop : '');
-    }
+    const names = plannedMove(tx, data, { volumes: [record.volume], nodeId }, deps);
+    if (typeof names === 'string') return names;
+    moves.push({ volumes: names, replaced: names.filter(isReplaced) });
   }
   return moves;
+}
+
+/** The volumes that the move would take along, or the reason why it would be refused. */
+function plannedMove(
+  tx: ReadTransaction,
+  { stack, services }: StackData,
+  request: Parameters<typeof planMove>[1],
+  deps: PlanDeps,
+): string[] | string {
+  try {
+    return planMove(tx, request, deps.obstacleOn).map(({ volume }) => volume);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    const stop = `. To move the data while nothing runs, first run ${commandLine(argv`swarmctl stack rm ${stack}`)}`;
+    return error.message + (services.length > 0 ? stop : '');
+  }
 }
 
 /**

@@ -59,10 +59,12 @@ function leftCopies(
       (copy.name === volume && copy.nodeId === nodeId) ||
       (isLeftEverywhere && copy.volume === volume && !copy.isOutdated),
   );
+  const record = records.find((one) => one.volume === volume);
   // Nodes do not list an anonymous volume until the swarm has used it.
-  const mayBeUnlisted = listed === undefined ? successor === undefined : isAnonymousName(volume);
+  const mayBeUnlisted =
+    listed === undefined ? successor === undefined : isAnonymousName(volume) && record?.nodeId !== nodeId;
   if (found.length > 0 || !mayBeUnlisted) return found;
-  const hostname = hostnames.get(nodeId) ?? records.find((record) => record.volume === volume)?.hostname ?? nodeId;
+  const hostname = hostnames.get(nodeId) ?? record?.hostname ?? nodeId;
   return [create(DataCopySchema, { name: volume, hostname, content: 'files' })];
 }
 

@@ -44,6 +44,7 @@ import {
   tasksOfVolume,
   wasRemoved,
   whenNodeReturns,
+  withCopy,
   withCurrentAt,
   withHomeChosen,
   withHomeRejoined,
@@ -199,7 +200,8 @@ function assigned(tx: ReadTransaction, { volume, nodeId, sight, sights }: Assign
     .filter((id) => id !== nodeId)
     .reduce((next, id) => withLeftOn(next, id, id === before.nodeId ? whyOfHome : why), home);
   const chosen = withCurrentAt(sight?.exists === false ? withoutVolume(left, copyAt(left, place)) : left, place);
-  return withHomeChosen(recordAfterAssigning(withOutdatedOn(chosen, usedNodeIds), nodeId));
+  const noted = withCopy(chosen, copyAt(chosen, place), { isUncreated: sight?.exists === false });
+  return withHomeChosen(recordAfterAssigning(withOutdatedOn(noted, usedNodeIds), nodeId));
 }
 
 /** Notes what has become of the current copy: it may be gone, or its node may have joined again with a new id. */

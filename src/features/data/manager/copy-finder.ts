@@ -17,6 +17,7 @@ import {
   isAsideName,
   isPerSlot,
   isSetAside,
+  servicesOf,
   slotOfVolume,
   volumeUsers,
   type CopySights,
@@ -91,9 +92,17 @@ export class CopyFinder {
         return copiesOf(tx, volume, { instances, answeredNodeIds, untoldIds });
       });
     this.#survey.keepOnly([...byName.values()].flat());
-    const unused = store
-      .view(list)
-      .filter(({ standing, nodeId }) => standing !== CopyStanding.CURRENT && ['', nodeId].includes(detailsNodeId))
+    const copies = store.view(list);
+    const current = copies.filter(({ standing }) => standing === CopyStanding.CURRENT);
+    // A task may have written to a current copy since it was found empty.
+    this.#survey.expire(current.flatMap(({ instance, isEmpty }) => (isEmpty && instance) || []));
+    const isAbandoned = ({ name }: KnownCopy): boolean =>
+      patience.reusesDetails && store.view((tx) => servicesOf(tx, [name])).length === 0;
+    const unused = copies
+      .filter(
+        (copy) =>
+          (copy.standing !== CopyStanding.CURRENT || isAbandoned(copy)) && ['', copy.nodeId].includes(detailsNodeId),
+      )
       .flatMap(({ instance }) => instance ?? []);
     if (!patience.reusesDetails) this.#survey.expire(unused);
     await this.#survey.refresh(unused, patience.detailsMs, signal);

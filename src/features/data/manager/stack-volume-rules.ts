@@ -15,6 +15,7 @@ import {
   dataRecord,
   DIRECTORY_LABEL,
   earlierNodesOf,
+  homeCopy,
   isExternal,
   slotOfVolume,
   volumePattern,
@@ -80,6 +81,8 @@ export function obstacleTo(tx: ReadTransaction, stack: string, found: FoundVolum
   if (owner !== undefined) return `it belongs to stack ${owner}`;
   const [borrower] = record?.externalIn ?? [];
   if (borrower !== undefined) return `stack ${borrower} has used it as an external volume`;
+  // The folder has the current files even if its volume was removed, and only the record still knows that.
+  if (record !== undefined && homeCopy(record)?.directory) return 'it is a folder of the host';
   const withDriver = instances.find((one) => one.hasDriver && !isFormerFolder(one, record));
   if (withDriver === undefined) return undefined;
   return DIRECTORY_LABEL in withDriver.labels ? 'it is a folder of the host' : 'it has a driver or driver options';

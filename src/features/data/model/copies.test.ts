@@ -196,11 +196,15 @@ describe('the reports of nodes', () => {
 });
 
 it.each([
-  ['may exist if it has no stamp yet', '', 1],
-  ['is gone if it had a stamp', 'stamp', 0],
-])('an anonymous volume that its node does not list %s', async (_, stampId, count) => {
+  ['may exist if it has no stamp yet', '', false, 1],
+  ['is gone if it had a stamp', 'stamp', false, 0],
+  ['does not exist if a task has yet to create it', '', true, 0],
+])('an anonymous volume that its node does not list %s', async (_, stampId, isNew, count) => {
   const volume = 'a'.repeat(64);
-  const store = await storeWith(withCopy(begun(volume), homeCopy(begun(volume)), { stampId }));
+  const store = await storeWith({
+    ...withCopy(begun(volume), homeCopy(begun(volume)), { stampId, isUncreated: true }),
+    isNew,
+  });
   const sights = { instances: [], answeredNodeIds: new Set(['a']) };
   expect(store.view((tx) => copiesOf(tx, volume, sights))).toHaveLength(count);
 });

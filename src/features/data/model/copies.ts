@@ -16,7 +16,7 @@ import { compareTexts } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { withCurrentAt, withHomeRejoined } from './copy-changes.js';
-import { departure, hasHistory, heirsOf, homeCopy, isAt, isGivenUp } from './copy-list.js';
+import { departure, hasHistory, heirsOf, homeCopy, isAt, isGivenUp, isUncreated } from './copy-list.js';
 import { contentOfCause } from './copy-losses.js';
 import { listedCopies, withReports } from './copy-reports.js';
 import { checkOf, homeName, wasRemoved } from './data-record.js';
@@ -73,7 +73,7 @@ export function copiesOf(tx: ReadTransaction, volume: string, sights = NO_SIGHTS
     .filter(({ role }) => role === CopyRole.CURRENT || role === CopyRole.LEFT)
     .flatMap((entry) => {
       const instance = listed.find((one) => isAt(one, entry));
-      const exists = instance !== undefined || mayExist(tx, entry, sights);
+      const exists = instance !== undefined || mayExist(tx, entry, list, sights);
       const own = exists ? [volumeOf(entry, instance, { tx, record, list })] : [];
       return [...own, ...foldersOf(entry, instance, list, sights)];
     });
@@ -105,8 +105,9 @@ function followingStamp(record: DataRecord, { instances }: CopySights): DataReco
 }
 
 /** For a copy that its node has not listed. One that is left on a removed node is out of the swarm's reach. */
-function mayExist(tx: ReadTransaction, entry: Copy, { answeredNodeIds }: CopySights): boolean {
+function mayExist(tx: ReadTransaction, entry: Copy, list: DataRecord, { answeredNodeIds }: CopySights): boolean {
   const { role, nodeId, name, stampId } = entry;
+  if (isUncreated(list, entry)) return false;
   // Nodes do not list an anonymous volume until it has a stamp.
   if (role === CopyRole.CURRENT) return !answeredNodeIds.has(nodeId) || (isAnonymousName(name) && stampId === '');
   return name !== '' && !answeredNodeIds.has(nodeId) && tx.get('node', nodeId) !== undefined;
@@ -182,6 +183,7 @@ function describe(files: Files, family: Family): KnownCopy {
     departure: why,
     isSeen: files.instance !== undefined,
     isOutdated,
+    isEmpty: instance?.details?.isEmpty === true && !hasDriver,
     mayEqualOther: why === undefined && (isOutdated || mayEqualOther(family)),
     isUndoTarget: !isFolder && entry.id === record?.undo?.copyId,
     stack: labels[OLD_COPY_STACK_LABEL] || record?.stack || labels[NAMESPACE_LABEL] || '',

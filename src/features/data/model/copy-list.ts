@@ -45,6 +45,11 @@ export function homeCopy(record: DataRecord): Copy | undefined {
   return currentCopies(record).find(({ nodeId }) => nodeId === record.nodeId);
 }
 
+/** Whether the copy is only a place, at which a task may create an empty volume. */
+export function isUncreated({ isNew }: DataRecord, copy: Copy | undefined): boolean {
+  return isNew && copy?.role === CopyRole.CURRENT && copy.isUncreated;
+}
+
 export function leftCopies({ copies }: DataRecord): readonly Copy[] {
   return copies.filter(({ role }) => role === CopyRole.LEFT);
 }

@@ -58,7 +58,7 @@ export function lossOf(
   advice?: LossAdvice,
 ): DataLoss | undefined {
   const { name, hostname, standing, isSeen, content, kind, directory } = copy;
-  if (standing === CopyStanding.CONTAINED) return undefined;
+  if (standing === CopyStanding.CONTAINED || copy.isEmpty) return undefined;
   const folder = directory === '' || kind === DataCopy_Kind.DIRECTORY ? '' : ` (the folder ${directory})`;
   const only = standing === CopyStanding.OWN_WRITES ? '; no other copy has that' : '';
   return create(DataLossSchema, {

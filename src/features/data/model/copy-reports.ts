@@ -30,7 +30,12 @@ export function withReports(tx: ReadTransaction, record: DataRecord, sights: Cop
   const listed = listedCopies(record, sights.instances);
   const isMissing = (copy: Copy): boolean =>
     copy.isFound && sights.answeredNodeIds.has(copy.nodeId) && !listed.some((instance) => isAt(instance, copy));
-  const rest = record.copies.filter(isMissing).reduce(withoutVolume, record);
+  // Its machine has joined again. No task has used it under the earlier id, so the entry knows nothing else.
+  const isFoundAgain = (copy: Copy): boolean =>
+    copy.isFound &&
+    listed.some((instance) => instance.nodeId !== copy.nodeId && isTwin(copy, instance)) &&
+    isNodeLost(tx, copy.nodeId);
+  const rest = record.copies.filter((copy) => isMissing(copy) || isFoundAgain(copy)).reduce(withoutVolume, record);
   const known = listed.reduce(
     (next, instance) => withInstance(tx, next, instance, sights),
     withUndoAside(tx, rest, listed),

@@ -9,6 +9,7 @@ import {
 } from '../../../api/index.js';
 import { fellowMembers, storedFellows, memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
+import { homeCopy, isUncreated } from './copy-list.js';
 import { homeName } from './data-record.js';
 import { dataRecord, servicesOf } from './data-records.js';
 import { mountsOfVolume, writtenMounts } from './database-mounts.js';
@@ -70,7 +71,7 @@ export function lossesOfFellows(tx: ReadTransaction, volumes: readonly string[])
     for (const fellow of fellowVolumes(tx, volume)) if (!volumes.includes(fellow)) endangered.set(fellow, volume);
   return [...endangered].flatMap(([fellow, volume]) => {
     const record = dataRecord(tx, fellow);
-    if (record === undefined) return [];
+    if (record === undefined || isUncreated(record, homeCopy(record))) return [];
     return lossOfFellow(fellow, homeName(record, tx.get('node', record.nodeId)), volume);
   });
 }
