@@ -1,14 +1,7 @@
 // The only file that finds its way by the words of another program's sentences. Stock managers drop the typed notes,
 // and keep only the sentences. So the sentences here never change, whatever the current ones say.
 import { create } from './codec/index.js';
-import {
-  Notice_Kind,
-  NoticeSchema,
-  PlannedStep_Cause,
-  type DataLoss,
-  type Notice,
-  type PlannedStep,
-} from './messages.js';
+import { Notice_Kind, NoticeSchema, PlannedStep_Cause, type Notice, type PlannedStep } from './messages.js';
 
 interface WaitInWords {
   readonly state: 'waiting' | 'blocked' | 'failed';
@@ -80,23 +73,6 @@ export const CAUSE_SENTENCES: Readonly<Record<PlannedStep_Cause, string>> = {
 export function withDetail(step: PlannedStep): PlannedStep {
   const { reason = '', warnings } = step;
   return { ...step, reason, detail: [reason, ...warnings.map((text) => WARNING + text)].filter(Boolean).join('; ') };
-}
-
-/** The warning of a copy that is left behind quotes the switch of volumes that leaves it. */
-export function isQuotedIn(warnings: readonly string[], volumeSwitch: string): boolean {
-  return warnings.some((text) => text.includes(volumeSwitch));
-}
-
-interface PlanRisks {
-  readonly risks: readonly string[];
-  readonly losses: readonly DataLoss[];
-  readonly volumeSwitches: readonly string[];
-}
-
-/** The risks of a plan, and those of its `volume_switches` that nothing else tells. */
-export function risksOf({ risks, losses, volumeSwitches }: PlanRisks): string[] {
-  const told = [...risks, ...losses.map(({ text }) => text)];
-  return [...risks, ...volumeSwitches.filter((text) => !isQuotedIn(told, text))];
 }
 
 /** Reads the lines that the scripts of backups print. Their jobs may come from any release. */

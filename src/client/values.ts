@@ -48,7 +48,7 @@ export function planOf(plan: StackPlan, messages: readonly Notice[], view: PlanV
   const steps = shownSteps(plan, view);
   const refusal = refusalOf({ ...plan, steps });
   if (refusal !== undefined) throw refusal;
-  const warnings = steps.flatMap((step) => [...(step.plan?.warnings ?? []), ...step.volumeSwitches, ...step.risks]);
+  const warnings = steps.flatMap((step) => [...(step.plan?.warnings ?? []), ...step.risks]);
   return {
     steps: steps.map(({ kind, name, action }) => ({
       kind: PlannedStep_Kind[kind].toLowerCase() as PlanStep['kind'],

@@ -1,11 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
-import { containerOfSpec, Data, nameOf, type Service } from '../../src/api/index.js';
-import { NEVER } from '../../src/base/index.js';
+import { containerOfSpec, nameOf, type Service } from '../../src/api/index.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecord, dataRecords, putDataRecord, VolumeUsers } from '../../src/features/data/model/index.js';
-import { createClient } from '../../src/rpc/index.js';
 import { SeededRandom } from '../../src/sim/index.js';
 import { by } from '../../src/store/index.js';
 import { ServiceDialogue } from './dialogue.test-helper.js';
@@ -31,7 +29,8 @@ const declareDb = (volume: string, more = ''): string =>
   `declare db postgres:17 volume=${volume}:${PATH} ${STAY}${more}`;
 const findings = () =>
   dialogue.world.store.view((tx) => dataFindings(tx, dialogue.world.clock.nowMs(), lastBackups(tx)));
-const codes = () => findings().map(({ code }) => code);
+const leftVolumes = () =>
+  dialogue.world.store.view(dataRecords).flatMap(({ volume, isLeft }) => (isLeft ? volume : []));
 const service = (name: string) => dialogue.world.store.view((tx) => tx.find('service', by.name(name))[0]) as Service;
 const ownerOf = (volume: string) => dialogue.world.store.view((tx) => dataRecord(tx, volume)?.stack);
 
@@ -111,39 +110,39 @@ it('knows a database that has not restarted since the upgrade', async () => {
   await run(declareDb('pgdata'));
   expect(await dialogue.answer('deploy')).toContain('--lose pg@');
   await run('deploy --lose PRINTED');
-  expect(findings()).toMatchObject([{ what: 'shop_db has left its database in volume pg on w1' }]);
+  expect(leftVolumes()).toEqual(['pg']);
 });
 
-it('needs no consent for a volume that never had a task, and notes none that has no database', async () => {
+it('needs no consent for a volume that never had a task, and lists none as left that has no database', async () => {
   await run('data assign pg --node w1 --yes', declareDb('pg', ' replicas=0'), `declare web web:1 volume=up ${STAY}`);
   await run('deploy', declareDb('pgdata'), `declare web web:1 volume=up2 ${STAY}`);
   expect((await dialogue.answer('deploy')).match(/\w+(?=@)/g)).toEqual(['up']);
   await run('deploy --lose PRINTED');
-  expect(findings()).toEqual([]);
+  expect(leftVolumes()).toEqual([]);
 });
 
 it('does not take a service that was beside the server for its successor', async () => {
   await run(declareDb('pg'), `declare archiver walg:1 volume=pg:${PATH}`, 'deploy', declareDb('pgdata'));
   expect(await dialogue.answer('deploy')).toContain('--lose pg@');
   await run('deploy --lose PRINTED');
-  expect(codes()).toEqual(['data-left']);
+  expect(leftVolumes()).toEqual(['pg']);
 });
 
 it('takes a service with the same program for the new name of the server, once the old one is removed', async () => {
   const create = (name: string) => `service create --name ${name} --image own:1 --volume pg:${PATH} --label ${STAY}`;
   await run(create('db'), 'advance 10s', `${create('pg')} --replicas 0`);
   expect(await dialogue.answer('service rm db')).not.toContain('volume pg');
-  expect(findings()).toEqual([]);
+  expect(leftVolumes()).toEqual([]);
 });
 
 it('follows a server that is told its new path, and not one that looks into another directory', async () => {
   await run(`service create --name db --image postgres:17 --volume pg:${PATH} --label ${STAY}`, 'advance 10s');
   await run('service rm db', `service create --name db --image postgres:17 --volume pg:/pg --env PGDATA=/pg`);
   await run('advance 10s');
-  expect(findings()).toEqual([]);
+  expect(leftVolumes()).toEqual([]);
   expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain('--lose pg@');
   await run('service update db --env PGDATA=/pg/new --lose PRINTED');
-  expect(findings()).toMatchObject([{ why: 'it now uses /new/ of the volume, not /' }]);
+  expect(leftVolumes()).toEqual(['pg']);
 });
 
 it('forgets only the left database of a volume that its service still needs', async () => {
@@ -153,20 +152,10 @@ it('forgets only the left database of a volume that its service still needs', as
     `declare db postgres:18 volume=pg:/var/lib/postgresql ${STAY}`,
     'deploy --lose PRINTED',
   );
-  expect(codes()).toEqual(['data-left']);
+  expect(leftVolumes()).toEqual(['pg']);
   await run('data forget pg', 'advance 1m');
-  expect([findings(), ownerOf('pg')]).toEqual([[], 'shop']);
+  expect([leftVolumes(), ownerOf('pg')]).toEqual([[], 'shop']);
   expect(await dialogue.answer('data forget pg')).toContain('service shop_db stays with volume pg');
-});
-
-it('names the volume whose restored backup has taken its place', async () => {
-  await run(declareDb('pg'), 'deploy', declareDb('pg2'));
-  const restored = { volumes: ['pg2'], nodeId: 'w1', restoredFrom: 'pg' };
-  const assigning = createClient(Data, dialogue.world.channel()).assignData(restored, { signal: NEVER });
-  await run('advance 5s');
-  await assigning;
-  await run('deploy --lose PRINTED');
-  expect(findings()).toMatchObject([{ code: 'data-left', why: expect.stringContaining('the restored pg2') }]);
 });
 
 it('finds the users of a volume by its name, and by a pattern with a slot', async () => {

@@ -1,10 +1,4 @@
-import {
-  PlannedStep_Action,
-  PlannedStep_ImageCause,
-  PlannedStep_Kind,
-  risksOf,
-  type PlannedStep,
-} from '../../api/index.js';
+import { PlannedStep_Action, PlannedStep_ImageCause, PlannedStep_Kind, type PlannedStep } from '../../api/index.js';
 import { compareTexts, printable } from '../../base/index.js';
 import type { ShownStep } from '../../features/deployments/client/plan-view.js';
 import { forecastLines, stepLines } from '../../features/explain/manager/index.js';
@@ -51,7 +45,7 @@ export function deployPlanText(
   files?: readonly FileChange[],
 ): string {
   const sorted = inOrder(steps).filter((step) => files === undefined || !carriesFiles(step));
-  const risks = new Set(inOrder(steps).flatMap(risksOf));
+  const risks = new Set(inOrder(steps).flatMap((step) => step.risks));
   return [
     ...sorted.flatMap((step) => [...linesOf(step, spared), ...warningLines(step)]),
     ...fileChangeLines(files ?? []),

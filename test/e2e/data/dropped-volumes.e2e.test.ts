@@ -118,8 +118,6 @@ requires({ ...MACHINES, newestClients: true, postgres: true, restic: true })('a 
     for (const command of commands) await control(/deploy|restore/.test(command) ? `${command} --yes` : command);
     expect([commands.length, await state('m_db')]).toEqual([6, '50|/var/lib/postgresql/18/docker']);
     await containerOf('m_web');
-    const findings = await control('cluster doctor --json').catch(String);
-    expect.soft(findings).toContain('the service now uses the restored m_pg');
     expect(await control('data backup m_pg')).toContain('m_pg');
     await control('stack rollback m --to 1 --yes');
     expect(await state('m_db')).toBe('50|/var/lib/postgresql/data');

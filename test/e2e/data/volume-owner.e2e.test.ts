@@ -115,7 +115,7 @@ requires({ ...MACHINES, newestClients: true, postgres: true })('the volume of a 
     expect(await query('notes_db', 'TABLE t')).toBe('7');
     expect(await docker.ok(words('service inspect notes_db'))).not.toContain('com.swarmkit.lose');
     expect(await control('data forget notes_pg3')).toMatchObject({ code: 0 });
-    expect((await control('cluster doctor --verbose')).stdout).not.toContain('has left its database');
+    expect((await control('data ls')).stdout).not.toContain('notes_pg3');
   });
 
   it('has neighbours that keep their passwords when a pipeline lacks its variables', async () => {

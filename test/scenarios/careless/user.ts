@@ -6,7 +6,7 @@ import { LeftVolumes } from './left-volumes.js';
 import { composeFile, isProduction, serviceNameOf, volumesOf, type Project } from './project.js';
 import { remediesIn, remediesOf, type Remedy } from './remedies.js';
 import { ShellUser, type Habits, type MoveOf } from './shell-user.js';
-import type { Answer, Outcome, Running, ShownService, Stage } from './stage.js';
+import type { Answer, Outcome, ShownService, Stage } from './stage.js';
 import { keysIn } from './tables.js';
 
 /** How long the user waits for the deployment that corrects all. */
@@ -83,7 +83,6 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
     const { stage } = this;
     this.habits.note?.('# the user corrects');
     await this.bootAll();
-    await this.#left.mustBeTold();
     if (this.pick([true, false])) await this.followFindings();
     await this.correct();
     if (this.#mustRedeploy) await this.#redeploy();
@@ -94,7 +93,6 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
       async () => (await this.services()).every(isUpdated) && stage.isAtRest(this.project),
     );
     await stage.checkRows(this.project);
-    await this.#left.mustBeTold();
     for (const volume of this.#left.volumes) {
       this.seen.leftVolumes++;
       const suffix = volume.slice('pg'.length);
@@ -106,12 +104,6 @@ export class CarelessUser extends ShellUser<Stage, CarelessUser> {
   /** The last correction will remove what is not in the file, and deploy it. */
   redeployLater(): void {
     this.#mustRedeploy = true;
-  }
-
-  override async end(running: Running): Promise<Outcome> {
-    const outcome = await super.end(running);
-    this.#left.hear(outcome.text);
-    return outcome;
   }
 
   override async run(line: string): Promise<Outcome> {

@@ -96,7 +96,6 @@ describe('a directory of the node', () => {
     await swarm.cluster.step(30_000);
     const said = await say('stack rollback shop --yes --lose PRINTED');
     expect(said).toContain('and shop_db changes to /mnt/pg of its node');
-    expect((await swarm.run('cluster doctor --json')).text).toContain('it now uses /mnt/pg of its node');
   });
 });
 

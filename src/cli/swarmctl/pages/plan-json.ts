@@ -16,7 +16,7 @@ const FILE_ACTIONS = { add: 'create', fill: 'create', change: 'update', remove: 
 
 export function deployPlanJson(steps: readonly ShownStep[], files: readonly FileChange[] = []): string {
   const rows = inOrder(steps).map(
-    ({ kind, name, action, detail, cause, imageCauses, warnings, stranded, volumeSwitches, losses, plan }) => ({
+    ({ kind, name, action, detail, cause, imageCauses, warnings, stranded, losses, plan }) => ({
       kind: PlannedStep_Kind[kind].toLowerCase(),
       name,
       action: PlannedStep_Action[action].toLowerCase(),
@@ -27,7 +27,6 @@ export function deployPlanJson(steps: readonly ShownStep[], files: readonly File
         : { imageCauses: imageCauses.map((one) => PlannedStep_ImageCause[one].toLowerCase()) }),
       ...(warnings.length === 0 ? {} : { warnings }),
       ...(stranded === 0 ? {} : { stranded }),
-      ...(volumeSwitches.length === 0 ? {} : { volumeSwitches }),
       ...(losses.length === 0 ? {} : { losses: losses.map((loss) => messageJson(DataLossSchema, loss)) }),
       ...(plan === undefined ? {} : { plan: planJson(plan) }),
     }),

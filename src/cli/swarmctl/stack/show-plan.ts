@@ -1,4 +1,4 @@
-import { Notice_Kind, PlannedStep_Action, risksOf, type Notice, type StackPlan } from '../../../api/index.js';
+import { Notice_Kind, PlannedStep_Action, type Notice, type StackPlan } from '../../../api/index.js';
 import { counted, oneLine, printable } from '../../../base/index.js';
 import { deployPlanText } from '../../../client/text/deploy-plan.js';
 import { shownSteps, type PlanView, type ShownStep } from '../../../features/deployments/client/plan-view.js';
@@ -67,7 +67,7 @@ function warningsOf(step: ShownStep): readonly string[] {
   const { name, plan, risks } = step;
   const own = [...(plan?.warnings ?? []).filter((text) => !risks.includes(text)), ...step.warnings];
   const named = own.map((text) => (text.includes(name) ? text : `${name}: ${text}`));
-  const warnings = [...named, ...risksOf(step)].map(oneLine);
+  const warnings = [...named, ...risks].map(oneLine);
   const errors = (plan?.slots ?? []).flatMap(({ start }) => start?.error || []);
   if (plan === undefined || errors.length === 0 || plan.awaitedNode !== '') return warnings;
   const unplaced = `${counted(errors.length, 'task')} of ${name} cannot be scheduled: ${errors[0]}`;

@@ -1,6 +1,6 @@
 import { shownNodeName, type DataVolume, type MemberAdvice } from '../../../api/index.js';
 import { argv, commandLine, listOf } from '../../../base/index.js';
-import { moveCommand, nodeTrouble } from '../model/index.js';
+import { moveCommand } from '../model/index.js';
 import type { NodeVolumes } from './node-volumes.js';
 
 /** Lines about a node's volumes, and then what the user can do. */
@@ -24,19 +24,6 @@ export function drainAdvice(volumes: NodeVolumes, members: MemberAdvice | undefi
     { text: 'to run there again', command: commandLine(argv`swarmctl node activate ${name}`) },
   ];
   return { lines, remedies: recorded.length > 0 ? remedies : [] };
-}
-
-/**
- * Warns that the node's volumes would be lost. It is shown after the removal of the node was refused, because the user
- * may try `--force` next.
- */
-export function refusedRemovalAdvice({ node, recorded }: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
-  if (recorded.length === 0) return { lines: [], remedies: [] };
-  const name = shownNodeName(node);
-  const loss = `warning: a removal of ${name} would take the files of ${listOf(recorded.map(withServices), Infinity)} out of the swarm`;
-  if (members !== undefined) return { lines: [loss], remedies: remediesOf(members) };
-  const first = nodeTrouble(node) === 'down' ? 'bring it back, and run' : 'run';
-  return { lines: [`${loss}: first ${first} ${moveLine(recorded)}`], remedies: [] };
 }
 
 /** What the removal of a node has meant for its volumes, and how to get the files back. */
@@ -79,10 +66,6 @@ function remediesOf({ steps }: MemberAdvice): NodeAdvice['remedies'] {
     text: sentence.replace(/:$/, ''),
     ...(command.length > 0 && { command: commandLine(command) }),
   }));
-}
-
-function withServices({ name, services }: DataVolume): string {
-  return services.length === 0 ? name : `${name} (${listOf(services)})`;
 }
 
 function moveLine(volumes: readonly DataVolume[]): string {

@@ -39,7 +39,6 @@ import {
 } from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
 import { newerCopyFindings } from './copy-findings.js';
-import { leftFinding } from './left-databases.js';
 import { membersOn } from './member-remedy.js';
 import { remedyForNode } from './node-remedy.js';
 import { plainServerFindings } from './plain-servers.js';
@@ -83,7 +82,6 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         troubleFinding(tx, record, { users, backupOf }, nowMs),
         copyFinding(record, users),
         ...newerCopyFindings(tx, record, nowMs),
-        leftFinding(tx, record, users, nowMs),
         unsettledFinding(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),

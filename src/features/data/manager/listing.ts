@@ -1,11 +1,13 @@
 import {
   create,
   DataVolumeSchema,
+  LeftDatabaseSchema,
   nameOf,
   timestampFromMs,
   VolumeTrouble,
   type DataRecord,
   type DataVolume,
+  type LeftDatabase,
   type ListDataRequest,
 } from '../../../api/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -15,14 +17,16 @@ import {
   earlierNodesOf,
   homeName,
   isOfRemovedSlot,
+  lastServer,
   nodeTrouble,
   ownerOf,
   volumeUsers,
+  wasRemoved,
+  withUses,
   type VolumeUsers,
 } from '../model/index.js';
 import type { LastBackup } from '../model/last-backup.js';
 import type { DataDeps } from './deps.js';
-import { leftDatabase } from './left-databases.js';
 import { nodesWithLeftovers } from './records.js';
 import { nodeName } from './rules.js';
 import type { StandbyKeeper } from './standbys/standby-keeper.js';
@@ -119,4 +123,12 @@ function obstaclesOf(tx: ReadTransaction, record: DataRecord, { exists }: LastRe
   const isGone = exists === false && !record.isNew;
   const ofVolume = TROUBLES[isGone ? VolumeTrouble.MISSING : (checkOf(record)?.trouble ?? VolumeTrouble.NONE)];
   return ofVolume === undefined ? ofNode : [ofVolume, ...ofNode];
+}
+
+/** The last server of a database that none uses any more. Undefined if its files or its node are gone. */
+function leftDatabase(tx: ReadTransaction, record: DataRecord, users: VolumeUsers): LeftDatabase | undefined {
+  const server = lastServer(record);
+  if (server === undefined || wasRemoved(record) || tx.get('node', record.nodeId) === undefined) return undefined;
+  const { service, stack } = server;
+  return withUses(tx, record, users).isLeft ? create(LeftDatabaseSchema, { service, stack }) : undefined;
 }

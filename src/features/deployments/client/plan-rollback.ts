@@ -1,6 +1,5 @@
 import {
   explainStockLeader,
-  risksOf,
   type Acceptance,
   type DataLoss,
   type DeploymentOrder,
@@ -54,7 +53,7 @@ export async function planRollback(access: RollbackAccess, request: RollbackRequ
   const stack = await readStack(access, request.stack);
   const target = rollbackTarget(stack, request.revision);
   const { basis, obstacle, losses } = plan;
-  const risks = [...new Set(risksOf(plan))];
+  const risks = [...new Set(plan.risks)];
   const send: PlannedRollback['send'] = async (order, agreedBasis) =>
     (await deployments.rollbackStack({ ...request, order, basis: agreedBasis }, call)).outcome;
   return { stack, target, changes: rollbackChanges(target, stack.services), basis, risks, losses, obstacle, send };

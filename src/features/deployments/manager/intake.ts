@@ -198,11 +198,7 @@ export class Intake {
       const notInRevision = undeclared(tx, stack, []).filter((name) => !names.has(name));
       if (request.prune) pruned = prune(notInRevision.map(removalOf));
     };
-    const switches = rollBackTo(
-      tx,
-      { stack, toRevision: String(revision), removeConflicting },
-      this.deps.automation.rollbackDeps,
-    );
+    rollBackTo(tx, { stack, toRevision: String(revision), removeConflicting }, this.deps.automation.rollbackDeps);
     for (const service of servicesOfStack(tx, stack)) {
       if (names.has(nameOf(service)) && isStopped(service)) tx.update('service', resumed(service));
     }
@@ -215,7 +211,7 @@ export class Intake {
         if (digest === undefined) return deployedService(service, CREATED);
         return deployedService(service, digest === digestOf(service) ? UNCHANGED : UPDATED);
       });
-    return { ...pruned, services: [...pruned.services, ...services], volumeSwitches: [...switches] };
+    return { ...pruned, services: [...pruned.services, ...services] };
   }
 
   /**

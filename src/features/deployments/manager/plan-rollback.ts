@@ -37,7 +37,7 @@ export async function planRollback(
     const outcome = await intake.rollBack({ ...request, order: undefined, basis: '' }, signal);
     if (outcome.case !== 'accepted') return plan;
     const { risks, losses } = await checked(outcome.value, { swarm, store, rehearse });
-    return { ...plan, volumeSwitches: outcome.value.volumeSwitches, risks, losses };
+    return { ...plan, risks, losses };
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted || error.code === Code.PERMISSION_DENIED) throw error;
     const mayPruneHelp = !request.prune && error instanceof RollbackRefused && !(error instanceof PruneNeeded);

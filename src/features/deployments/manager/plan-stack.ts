@@ -99,19 +99,12 @@ function withFinalGroup(tx: ReadTransaction, step: PlannedStep): PlannedStep {
   return takesTurns ? { ...step, plan: { ...step.plan, memberOf: memberOf(service) ?? '' } } : step;
 }
 
-/**
- * Adds the results of the checks to a step. Each risk is also put into `plan.warnings` or `volumeSwitches`, because
- * `--json` shows those.
- */
+/** Adds the results of the checks to a step. Each risk is also put into `plan.warnings`, because `--json` shows those. */
 function withResults(step: PlannedStep, own: readonly CheckResult[]): PlannedStep {
-  const volumeSwitches = own
-    .filter(({ check, loss }) => check === 'volume' && loss === undefined)
-    .map(({ text }) => text);
   const { risks, losses } = verdictOf(own);
-  const warnings = risks.filter((text) => !volumeSwitches.includes(text));
-  const plan = step.plan && { ...step.plan, warnings: [...step.plan.warnings, ...warnings] };
+  const plan = step.plan && { ...step.plan, warnings: [...step.plan.warnings, ...risks] };
   const stranded = own.reduce((sum, result) => sum + (result.stranded ?? 0), 0);
-  return { ...step, plan, risks, losses, volumeSwitches, stranded };
+  return { ...step, plan, risks, losses, stranded };
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isQuotedIn, type DataLoss } from '../../../../api/index.js';
+import { type DataLoss } from '../../../../api/index.js';
 import { fullNetworks } from '../full-networks.js';
 import type { Change, Problem, ChangeKind } from './change.js';
 import { identified } from './loss-ids.js';
@@ -80,14 +80,10 @@ export function verdictOf(results: readonly CheckResult[]): {
   losses: DataLoss[];
 } {
   const textsOf = (some: readonly CheckResult[]): string[] => [...new Set(some.map(({ text }) => text))];
-  const dataLosses = results.flatMap(({ loss }) => loss ?? []);
-  const lossTexts = dataLosses.map(({ text }) => text);
-  const isRepeated = ({ check, loss, text }: CheckResult): boolean =>
-    check === 'volume' && loss === undefined && isQuotedIn(lossTexts, text);
   return {
     obstacles: textsOf(results.filter(({ refuses }) => refuses)),
-    risks: textsOf(results.filter((result) => !result.refuses && !isRepeated(result))),
-    losses: dataLosses,
+    risks: textsOf(results.filter(({ refuses }) => !refuses)),
+    losses: results.flatMap(({ loss }) => loss ?? []),
   };
 }
 

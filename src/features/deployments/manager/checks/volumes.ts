@@ -1,6 +1,6 @@
 import { nameOf, type DataRecord } from '../../../../api/index.js';
-import { lastServer, mountsLocalVolumes, volumeSwitches, VolumeUsers, withUses } from '../../../data/model/index.js';
-import { problemWith, touchedRecords, writtenServices, type Change, type Problem } from './change.js';
+import { lastServer, mountsLocalVolumes, VolumeUsers, withUses } from '../../../data/model/index.js';
+import { problemWith, touchedRecords, type Change, type Problem } from './change.js';
 import { leftCopy } from './left-copy.js';
 import { leftDirectories } from './left-directories.js';
 import { leftVolumes, rollbackAdvice, unusedKeptVolumes, volumesOfRemovedService } from './left-volumes.js';
@@ -12,14 +12,10 @@ import { unreadFiles } from './unread-files.js';
 
 /** Finds each copy of a volume, each database and each directory that a change leaves behind. */
 export function changedVolumes(change: Change): readonly Problem[] {
-  const switches = writtenServices(change).flatMap(({ name, old, next }) =>
-    old === undefined ? [] : volumeSwitches(old, next.spec, change.facts).map(({ text }) => ({ service: name, text })),
-  );
   const left = [...leftVolumes(change), ...leftDirectories(change)];
   const databases = abandonedDatabases(change).filter(({ volume }) => !left.some(({ loss }) => loss?.name === volume));
   const named = [...databases.flatMap((record) => abandonment(change, record)), ...left];
   return [
-    ...switches,
     ...named,
     ...[...movedMounts(change), ...unreadFiles(change)].filter(
       (one) => !named.some(({ loss }) => loss?.name === one.loss?.name),

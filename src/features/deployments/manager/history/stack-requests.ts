@@ -45,8 +45,7 @@ export function goBackIfWanted(
 }
 
 /**
- * Rolls the stack back on a user's request. Returns a warning for each volume that a service now mounts instead of
- * another.
+ * Rolls the stack back on a user's request.
  * @param toRevision the number of a revision, or `previous`.
  */
 export function rollBackTo(
@@ -57,7 +56,7 @@ export function rollBackTo(
     ...rest
   }: Pick<Rollback, 'stack' | 'before' | 'removeConflicting'> & { readonly toRevision: string },
   deps: RollbackDeps,
-): readonly string[] {
+): void {
   const target = findRevision(tx, stack, toRevision);
   if (target === undefined) {
     const problem = toRevision === PREVIOUS ? 'there is no earlier good revision' : 'there is no such revision';
@@ -67,7 +66,7 @@ export function rollBackTo(
     );
   }
   const reason = `somebody took stack ${stack} ${STACK_ROLLBACK_REASON} ${target.number}`;
-  return writeRollback(tx, { stack, target, reason, ...rest }, deps);
+  writeRollback(tx, { stack, target, reason, ...rest }, deps);
 }
 
 function revisionListText(stack: string, revisions: readonly StackRevision[]): string {
