@@ -1,5 +1,6 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 
+import { withDescendants } from '../../src/platform/system/descendants.js';
 import { StateDisk } from '../../test/support/chaos/state-disk.js';
 import { words, type DockerCli } from '../../test/support/engines/docker-cli.js';
 import type { Dockerd } from '../../test/support/engines/dockerd.js';
@@ -10,7 +11,6 @@ import { nodeIs } from '../../test/support/lab/swarm.js';
 import { markVariable } from '../managers/agent-messages.js';
 import { pause, type ManagerKind } from '../managers/manager.js';
 import { checkPriority, shareOneGroup } from '../harness/priority.js';
-import { withDescendants } from '../harness/processes.js';
 import { STOCK_NEEDS, stockVersion } from '../harness/stock.js';
 
 export const WAIT_LIMIT = { timeoutMs: 240_000 };

@@ -1,5 +1,6 @@
+import { withDescendants } from '../../src/platform/system/descendants.js';
 import { pause } from '../managers/manager.js';
-import { numberIn, processesWithArgument, processorMs, withDescendants } from '../harness/processes.js';
+import { numberIn, processesWithArgument, processorMs } from '../harness/processes.js';
 import { IDLE_MS, IS_QUICK, setting } from '../harness/quick.js';
 import type { RoundsOf } from './cases.js';
 import { withClusters, type Cluster, type Host } from './clusters.js';

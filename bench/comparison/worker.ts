@@ -1,7 +1,8 @@
 import { readlinkSync } from 'node:fs';
 
+import { withDescendants } from '../../src/platform/system/descendants.js';
 import { pause } from '../managers/manager.js';
-import { numberIn, unlessGone, withDescendants } from '../harness/processes.js';
+import { numberIn, unlessGone } from '../harness/processes.js';
 import { IDLE_MS } from '../harness/quick.js';
 import type { RoundsOf } from './cases.js';
 import { withClusters, type Host } from './clusters.js';

@@ -1,22 +1,13 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
+import { withDescendants } from '../../src/platform/system/descendants.js';
+
 /** The unit of times in /proc. */
 const TICK_MS = 10;
 
-export function withDescendants(pids: readonly number[]): readonly number[] {
-  const children = Map.groupBy(allProcesses(), (pid) => numberIn(pid, 'status', 'PPid'));
-  const found = new Set(pids);
-  // The set grows while the loop runs.
-  for (const pid of found) for (const child of children.get(pid) ?? []) found.add(child);
-  return [...found];
-}
-
 export function processesWithArgument(argument: string): readonly number[] {
-  return allProcesses().filter((pid) => textOf(`/proc/${pid}/cmdline`).split('\0').includes(argument));
-}
-
-function allProcesses(): readonly number[] {
-  return readdirSync('/proc').map(Number).filter(Number.isInteger);
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger);
+  return pids.filter((pid) => textOf(`/proc/${pid}/cmdline`).split('\0').includes(argument));
 }
 
 /** The processor time of these processes and of all their descendants, also of those that have ended. */

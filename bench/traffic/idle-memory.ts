@@ -1,10 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { withDescendants } from '../../src/platform/system/descendants.js';
 import { Lab } from '../../test/support/lab/lab.js';
 import { installEarlier, installPresent } from '../../test/support/traffic/builds.js';
 import { startCluster } from '../../test/support/traffic/cluster.js';
 import type { Host } from '../../test/support/traffic/host.js';
-import { numberIn, withDescendants } from '../harness/processes.js';
+import { numberIn } from '../harness/processes.js';
 import { IDLE_MS } from '../harness/quick.js';
 import type { Row } from '../harness/row.js';
 import { medianOf } from '../managers/surroundings.js';

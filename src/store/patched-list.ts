@@ -1,3 +1,5 @@
+import { firstNotBefore } from './sorted-ids.js';
+
 /** Patching a list is faster than building it anew while it has this many objects for each change. */
 const OBJECTS_PER_CHANGE = 4;
 
@@ -22,7 +24,7 @@ export function patched<T extends Identified>(
   let copied = 0;
   let isChanged = false;
   for (const id of [...changes.keys()].sort()) {
-    const at = firstNotBefore(list, id, copied);
+    const at = firstNotBefore(list, (one) => one.id < id, copied);
     const [old, object] = [list[at]?.id === id ? list[at] : undefined, changes.get(id)];
     if (old === object) continue;
     isChanged = true;
@@ -31,14 +33,4 @@ export function patched<T extends Identified>(
     if (object !== undefined) result.push(object);
   }
   return isChanged ? result.concat(list.slice(copied)) : list;
-}
-
-function firstNotBefore(list: readonly Identified[], id: string, from: number): number {
-  let [low, high] = [from, list.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((list[middle] as Identified).id < id) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

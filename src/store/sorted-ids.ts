@@ -45,7 +45,7 @@ export class SortedIds {
   /** The ids that begin with `prefix`, in order. */
   startingWith(prefix: string): readonly string[] {
     const ids = this.all();
-    const from = firstNotBefore(ids, prefix);
+    const from = firstNotBefore(ids, (id) => id < prefix);
     let to = from;
     while (to < ids.length && ids[to]?.startsWith(prefix) === true) to += 1;
     return ids.slice(from, to);
@@ -84,12 +84,13 @@ function merge(first: readonly string[], second: readonly string[]): readonly st
   return merged;
 }
 
-function firstNotBefore(ids: readonly string[], wanted: string): number {
-  let low = 0;
-  let high = ids.length;
+/** A binary search in a list whose items for which `isBefore` holds come first. */
+export function firstNotBefore<T>(list: readonly T[], isBefore: (item: T) => boolean, from = 0): number {
+  let low = from;
+  let high = list.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((ids[middle] as string) < wanted) low = middle + 1;
+    if (isBefore(list[middle] as T)) low = middle + 1;
     else high = middle;
   }
   return low;

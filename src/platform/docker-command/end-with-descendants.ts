@@ -1,9 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
 
 import { SECOND_MS } from '../../base/index.js';
-import { fieldsAfterName, HAS_PROC } from '../system/proc.js';
-import { ps } from '../system/ps.js';
+import { withDescendants } from '../system/descendants.js';
 
 /** The time in which an interrupted command may clean up. CI systems kill a cancelled job after about ten seconds. */
 const GRACE_MS = 3 * SECOND_MS;
@@ -26,31 +24,6 @@ export function endWithDescendants(child: ChildProcess): void {
     process.off('exit', killAll);
   });
   child.kill('SIGTERM');
-}
-
-function withDescendants(pids: readonly number[]): readonly number[] {
-  const processes = allProcesses();
-  const family = new Set(pids);
-  // The set grows while the loop runs.
-  for (const member of family) {
-    for (const [pid = member, parent] of processes) if (parent === member) family.add(pid);
-  }
-  return [...family];
-}
-
-/** Each process with its parent. A container may lack `ps`, and macOS has no /proc. */
-function allProcesses(): readonly (readonly number[])[] {
-  if (!HAS_PROC) return ps(['-A'], ['pid', 'ppid']).map((words) => words.map(Number));
-  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  return pids.flatMap((pid) => {
-    try {
-      const [, parent] = fieldsAfterName(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-      return [[Number(pid), Number(parent)]];
-    } catch {
-      // It has ended meanwhile.
-      return [];
-    }
-  });
 }
 
 function kill(pid: number): void {
