@@ -84,6 +84,8 @@ export class DiscardingDisk implements Disk {
     return { release: async () => undefined };
   }
 
+  async punchHole(): Promise<void> {}
+
   async freeBytes(): Promise<bigint> {
     return 2n ** 40n;
   }

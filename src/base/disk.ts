@@ -60,6 +60,8 @@ export interface Disk {
   lock(path: string): Promise<DiskLock>;
   /** Free bytes for this user on the file system of `path`. */
   freeBytes(path: string): Promise<bigint>;
+  /** Frees the space of a range in a file, which then reads as zeros. Not every system can do that. */
+  punchHole(path: string, position: number, length: number): Promise<void>;
 }
 
 /** Creates the directory and its parents so that they survive a crash. */

@@ -279,8 +279,9 @@ export class Node implements SwarmNode {
     this.#security = identity.security;
     // Now, so that the manager exists when the agent first looks for one.
     if (identity.security.peer.role === 'swarm-manager') {
-      const { makeRoomForStart } = await this.#deps.loadManager();
-      await makeRoomForStart(this.#options.stateDir, this.#deps);
+      const { DataKey, makeRoomForStart } = await this.#deps.loadManager();
+      const openCipher = async () => (await DataKey.open({ ...this.#deps, keyFiles: this.#keyFiles })).cipher;
+      await makeRoomForStart(this.#options.stateDir, { ...this.#deps, openCipher });
     }
     const workerDir = `${this.#options.stateDir}/worker`;
     await makeDurableDirectory(this.#deps.disk, workerDir, DIRECTORY_MODE);

@@ -17,7 +17,8 @@ interface Data {
 
 type Change =
   | { readonly kind: 'write'; readonly position: number; readonly data: Data }
-  | { readonly kind: 'truncate'; readonly length: number };
+  | { readonly kind: 'truncate'; readonly length: number }
+  | { readonly kind: 'hole'; readonly position: number; readonly length: number };
 
 /** Lengths from which a chunk is checked for being nothing but zeros. */
 const MANY = 4096;
@@ -43,9 +44,15 @@ export function firstPart({ bytes, length }: Data, part: number): Data {
 class Content {
   #buffer = new Uint8Array(0);
   #length = 0;
+  #holeBytes = 0;
 
   get length(): number {
     return this.#length;
+  }
+
+  /** Assumes that holes do not overlap, and are never written to or cut off. */
+  get usedBytes(): number {
+    return this.#length - this.#holeBytes;
   }
 
   read(from: number, to: number): Uint8Array {
@@ -61,6 +68,11 @@ class Content {
       this.#length = change.length;
       return;
     }
+    if (change.kind === 'hole') {
+      this.#buffer.fill(0, change.position, change.position + change.length);
+      this.#holeBytes += change.length;
+      return;
+    }
     const { position, data } = change;
     const zerosFrom = position + data.bytes.length;
     const end = position + data.length;
@@ -74,6 +86,7 @@ class Content {
     const copy = new Content();
     copy.#buffer = this.#buffer.slice(0, this.#length);
     copy.#length = this.#length;
+    copy.#holeBytes = this.#holeBytes;
     return copy;
   }
 
@@ -101,6 +114,10 @@ export class SimFileNode {
     return this.#current.length;
   }
 
+  get usedBytes(): number {
+    return this.#current.usedBytes;
+  }
+
   read(from: number, to: number): Uint8Array {
     return this.#current.read(from, to);
   }
@@ -111,6 +128,10 @@ export class SimFileNode {
 
   truncate(length: number): void {
     this.#change({ kind: 'truncate', length });
+  }
+
+  punchHole(position: number, length: number): void {
+    this.#change({ kind: 'hole', position, length });
   }
 
   sync(): void {
@@ -141,6 +162,10 @@ export class SimDirectoryNode {
   readonly kind = 'directory';
   readonly entries = new Map<string, SimNode>();
   #durableEntries: ReadonlyMap<string, SimNode> = new Map();
+
+  get usedBytes(): number {
+    return [...this.entries.values()].reduce((total, child) => total + child.usedBytes, 0);
+  }
 
   sync(): void {
     this.#durableEntries = new Map(this.entries);
@@ -177,7 +202,7 @@ function firstBytes(changes: readonly Change[], bytes: number): readonly Change[
   const kept: Change[] = [];
   let rest = bytes;
   for (const change of changes) {
-    if (change.kind === 'truncate') kept.push(change);
+    if (change.kind !== 'write') kept.push(change);
     else {
       if (rest > 0) kept.push({ ...change, data: firstPart(change.data, rest) });
       rest -= change.data.length;
@@ -190,6 +215,6 @@ function firstBytes(changes: readonly Change[], bytes: number): readonly Change[
 function randomPart(change: Change, random: SeededRandom): readonly Change[] {
   const fate = random.float();
   if (fate < 1 / 3) return [];
-  if (fate < 2 / 3 || change.kind === 'truncate') return [change];
+  if (fate < 2 / 3 || change.kind !== 'write') return [change];
   return [{ ...change, data: firstPart(change.data, Math.floor(random.float() * change.data.length)) }];
 }

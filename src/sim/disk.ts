@@ -59,6 +59,19 @@ export class SimDisk implements Disk {
   /** The result of {@link freeBytes} while the disk is not full. */
   free = 100n * 2n ** 30n;
 
+  /** The size of a small disk, whose free space follows its files and replaces {@link free}. It survives crashes. */
+  capacityBytes: number | undefined;
+
+  get usedBytes(): number {
+    return this.#state.root.usedBytes;
+  }
+
+  /** How much files can grow. */
+  get roomBytes(): number {
+    if (this.isFull) return 0;
+    return this.capacityBytes === undefined ? Infinity : Math.max(0, this.capacityBytes - this.usedBytes);
+  }
+
   /** Makes the next operation of this kind fail once. Several calls add up. */
   failNext(kind: DiskOperation['kind'], failure: DiskFailure): void {
     this.#failures.push({ kind, failure });
@@ -70,6 +83,7 @@ export class SimDisk implements Disk {
     const next = new SimDisk();
     next.#state.root = this.#state.root.afterCrash(unsynced);
     next.isFull = this.isFull;
+    next.capacityBytes = this.capacityBytes;
     return next;
   }
 
@@ -174,7 +188,12 @@ export class SimDisk implements Disk {
 
   async freeBytes(path: string): Promise<bigint> {
     await this.begin({ kind: 'read', path });
-    return this.isFull ? 0n : this.free;
+    return this.roomBytes === Infinity ? this.free : BigInt(this.roomBytes);
+  }
+
+  async punchHole(path: string, position: number, length: number): Promise<void> {
+    await this.begin({ kind: 'truncate', path });
+    this.#fileAt(path).punchHole(position, length);
   }
 
   /** Runs the interceptor and injected failures for an operation. Only for files of this disk. */
@@ -245,8 +264,9 @@ class SimFile implements DiskFile {
       this.node.write(position, firstPart(data, data.length >> 1));
       throw error;
     }
-    if (this.disk.isFull && position + data.length > this.node.length) {
-      this.node.write(position, firstPart(data, Math.max(0, this.node.length - position)));
+    const lengthMax = this.node.length + this.disk.roomBytes;
+    if (position + data.length > lengthMax) {
+      this.node.write(position, firstPart(data, Math.max(0, lengthMax - position)));
       this.disk.hasLackedSpace = true;
       throw failed({ kind: 'write', path: this.path }, 'ENOSPC');
     }

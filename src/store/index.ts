@@ -4,6 +4,7 @@ export { encodeStoreParts } from './encode.js';
 export { deepFreeze } from './freeze.js';
 export * from './memory-store.js';
 export { MergedRequests } from './merged-requests.js';
+export { outlineRequest } from './outline.js';
 export * from './proposer.js';
 export type { GiveWay } from './publisher.js';
 export * from './reconciler.js';

@@ -5,4 +5,3 @@ export * from './segment.js';
 export * from './segment-file.js';
 export * from './segment-log.js';
 export * from './snapshot-file.js';
-export { trimLog } from './recover-log.js';

@@ -15,6 +15,11 @@ export const RecordKind = {
   SLICE: 5,
   /** The end of a snapshot file. */
   END: 6,
+  /**
+   * A former `ENTRY` whose data was given up to free its space. Only the byte of the kind is changed, which no crash can
+   * tear, so the checksum no longer applies. The number differs from that of an entry in seven bits.
+   */
+  HOLLOW: 0x7d,
 } as const;
 
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
@@ -52,6 +57,15 @@ export const RECORD_ALIGNMENT = 8;
  */
 export const PAYLOAD_BYTES_MAX = 64 * 2 ** 20;
 
+/** Position of the kind in a frame. */
+export const KIND_AT = 16;
+
+/** The unit in which file systems free space, in bytes. */
+const BLOCK_BYTES = 4_096;
+
+/** The start of a record that stays when it is hollowed, in bytes: its frame, and the entry's term and index. */
+const HOLLOW_HEAD_BYTES = 128;
+
 const LAST_OF_BATCH = 1;
 
 /** Encodes one batch, which counts as a whole or not at all. `records` must not be empty. For short-lived use. */
@@ -63,7 +77,7 @@ export function encodeBatch(records: readonly NewRecord[], batch: bigint, salt: 
   for (const [position, { kind, payload }] of records.entries()) {
     view.setUint32(at + 4, payload.length, true);
     view.setBigUint64(at + 8, batch, true);
-    view.setUint8(at + 16, kind);
+    view.setUint8(at + KIND_AT, kind);
     view.setUint8(at + 17, position === records.length - 1 ? LAST_OF_BATCH : 0);
     bytes.set(payload, at + FRAME_BYTES);
     view.setUint32(at, crc32c(bytes, salt, at + 4, at + FRAME_BYTES + payload.length), true);
@@ -88,14 +102,29 @@ export function parseRecord(bytes: Uint8Array, start: number, salt: number): Fou
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const length = view.getUint32(start + 4, true);
   const payloadStart = start + FRAME_BYTES;
-  const kind = view.getUint8(start + 16);
+  const kind = view.getUint8(start + KIND_AT);
   const flags = view.getUint8(start + 17);
   if (!isRecordKind(kind) || flags > LAST_OF_BATCH || !isPadding(view, start)) return undefined;
   if (length > PAYLOAD_BYTES_MAX || payloadStart + length > bytes.length) return undefined;
   const payload = bytes.subarray(payloadStart, payloadStart + length);
-  if (crc32c(bytes, salt, start + 4, payloadStart + length) !== view.getUint32(start, true)) return undefined;
   const batch = view.getBigUint64(start + 8, true);
-  return { kind, payload, batch, last: flags === LAST_OF_BATCH, start, end: start + framedBytes(length) };
+  const record = { kind, payload, batch, last: flags === LAST_OF_BATCH, start, end: start + framedBytes(length) };
+  if (kind === RecordKind.HOLLOW) return checkHollow(bytes, record, salt);
+  return crc32c(bytes, salt, start + 4, payloadStart + length) === view.getUint32(start, true) ? record : undefined;
+}
+
+/** The whole blocks within the data of an entry, whose record has this place in its file. */
+export function holeOf({ start, end }: Pick<FoundRecord, 'start' | 'end'>): { position: number; length: number } {
+  const position = Math.ceil((start + HOLLOW_HEAD_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
+  return { position, length: Math.max(0, end - (end % BLOCK_BYTES) - position) };
+}
+
+/** A record is only hollow if it has a hole. Until then it is the entry that it was, so no changed byte loses one. */
+function checkHollow(bytes: Uint8Array, record: FoundRecord, salt: number): FoundRecord | undefined {
+  const asEntry = Buffer.from(bytes.subarray(record.start, record.end));
+  asEntry[KIND_AT] = RecordKind.ENTRY;
+  if (parseRecord(asEntry, 0, salt) !== undefined) return { ...record, kind: RecordKind.ENTRY };
+  return asEntry.includes(Buffer.alloc(BLOCK_BYTES)) ? record : undefined;
 }
 
 function isPadding(view: DataView, start: number): boolean {
@@ -103,5 +132,5 @@ function isPadding(view: DataView, start: number): boolean {
 }
 
 function isRecordKind(kind: number): kind is RecordKind {
-  return kind >= RecordKind.METADATA && kind <= RecordKind.END;
+  return (kind >= RecordKind.METADATA && kind <= RecordKind.END) || kind === RecordKind.HOLLOW;
 }

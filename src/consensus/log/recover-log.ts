@@ -16,6 +16,8 @@ export interface RecoveredLog {
   readonly table: EntryTable<Segment>;
   /** Bytes of an unfinished write that were cut off. */
   readonly cutBytes: number;
+  /** Index of the newest hollow entry; 0 if there is none. */
+  readonly hollowIndex: bigint;
 }
 
 /** The end of a segment. */
@@ -35,6 +37,7 @@ interface Replay {
   /** The last one, encoded. Most logs have one for each entry. */
   hardState: Uint8Array;
   nextBatch: bigint | undefined;
+  hollowIndex: bigint;
 }
 
 /**
@@ -50,6 +53,7 @@ export async function recoverLog(disk: Disk, directory: string): Promise<Recover
     metadata: undefined,
     hardState: new Uint8Array(),
     nextBatch: undefined,
+    hollowIndex: 0n,
   };
   const segments: Segment[] = [];
   let last: Ending = { lastBatch: new Uint8Array(), lastStart: 0, end: 0, size: 0, torn: false };
@@ -62,17 +66,6 @@ export async function recoverLog(disk: Disk, directory: string): Promise<Recover
   }
   await removeTemporaryFiles(disk, directory);
   return openTail(disk, replay, segments, last);
-}
-
-/** Cuts off what follows the last complete batch: an unfinished write, or the zeros that were written ahead. Needs no key. */
-export async function trimLog(disk: Disk, directory: string): Promise<void> {
-  const tail = (await recoverLog(disk, directory))?.tail;
-  try {
-    await tail?.file.truncate(tail.end);
-    await tail?.file.sync();
-  } finally {
-    await tail?.file.close();
-  }
 }
 
 async function replaySegment(
@@ -124,8 +117,10 @@ function replayRecord(replay: Replay, segment: Segment, record: FoundRecord): vo
       if (index !== replay.table.lastIndex || term !== replay.table.term(index)) replay.table.reset(index, term);
       return;
     }
-    case RecordKind.ENTRY: {
+    case RecordKind.ENTRY:
+    case RecordKind.HOLLOW: {
       const { Index, Term, Type } = decodeEntry(record.payload);
+      if (record.kind === RecordKind.HOLLOW) replay.hollowIndex = Index;
       const location = { term: Term, type: Type, segment, start: record.start, end: record.end };
       if (!replay.table.put(Index, location)) {
         throw damaged(segment.path, record.start, `entry ${Index} follows entry ${replay.table.lastIndex}`);
@@ -144,7 +139,7 @@ function plainHardState({ term, vote, commit }: raftpb.HardState): HardState {
 
 async function openTail(disk: Disk, replay: Replay, segments: readonly Segment[], last: Ending): Promise<RecoveredLog> {
   const segment = segments.at(-1);
-  const { metadata, nextBatch, hardState, table } = replay;
+  const { metadata, nextBatch, hardState, table, hollowIndex } = replay;
   if (segment === undefined || metadata === undefined || nextBatch === undefined) {
     throw damaged(segment?.path ?? '', 0, 'it does not say whose log it is');
   }
@@ -169,5 +164,6 @@ async function openTail(disk: Disk, replay: Replay, segments: readonly Segment[]
     hardState: plainHardState(fromBinary(raftpb.HardStateSchema, hardState)),
     table,
     cutBytes,
+    hollowIndex,
   };
 }

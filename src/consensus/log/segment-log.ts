@@ -1,11 +1,20 @@
 import { create, toBinary, raftpb } from '../../api/index.js';
 import { Code, type Disk, type Random, randomInt, SwarmError, toSwarmError } from '../../base/index.js';
-import { EntryType, type Entry, type HardState } from '../../raft/index.js';
+import { EntryType, NO_BYTES, type Entry, type HardState } from '../../raft/index.js';
 import type { EntryCipher } from './cipher.js';
 import { decodeEntry, encodeEntry, encodeHardState } from './entry-codec.js';
 import { type EntryLocation, EntryTable } from './entry-table.js';
-import { batchBytes, encodeBatch, framedBytes, type NewRecord, parseRecord, RecordKind } from './record.js';
-import { recoverLog } from './recover-log.js';
+import {
+  batchBytes,
+  encodeBatch,
+  framedBytes,
+  holeOf,
+  KIND_AT,
+  type NewRecord,
+  parseRecord,
+  RecordKind,
+} from './record.js';
+import { type RecoveredLog, recoverLog } from './recover-log.js';
 import { damaged, HEADER_BYTES } from './segment.js';
 import { createSegment, FILE_MODE, type Segment, type Tail } from './segment-file.js';
 
@@ -54,24 +63,13 @@ export class SegmentLog {
   #tail: Tail;
   #nextBatch: bigint;
   #hardState: HardState;
+  #hollowIndex: bigint;
   #isToCut = false;
   #state: { kind: 'idle' } | { kind: 'writing' } | { kind: 'failed'; error: SwarmError } | { kind: 'closed' } = {
     kind: 'idle',
   };
 
-  private constructor(
-    options: SegmentLogOptions,
-    deps: SegmentLogDeps,
-    found: {
-      readonly segments: readonly Segment[];
-      readonly tail: Tail;
-      readonly nextBatch: bigint;
-      readonly metadata: Uint8Array;
-      readonly hardState: HardState;
-      readonly table: EntryTable<Segment>;
-      readonly cutBytes: number;
-    },
-  ) {
+  private constructor(options: SegmentLogOptions, deps: SegmentLogDeps, found: RecoveredLog) {
     this.#options = withDefaults(options);
     this.#deps = deps;
     this.#table = found.table;
@@ -80,6 +78,7 @@ export class SegmentLog {
     this.#tail = found.tail;
     this.#nextBatch = found.nextBatch;
     this.#hardState = found.hardState;
+    this.#hollowIndex = found.hollowIndex;
     this.cutBytes = found.cutBytes;
   }
 
@@ -112,8 +111,8 @@ export class SegmentLog {
     const start = { sequence: 1n, salt: newSalt(deps.random), batch: 1n, baseIndex: 0n, records };
     const tail = await createSegment(deps.disk, options.directory, start);
     putAll(table, entries, records.slice(head.length), tail.segment, HEADER_BYTES + batchBytes(head));
-    const found = { segments: [tail.segment], tail, nextBatch: 2n, metadata, hardState, table, cutBytes: 0 };
-    return new SegmentLog(options, deps, found);
+    const found = { segments: [tail.segment], tail, nextBatch: 2n, metadata, hardState, table };
+    return new SegmentLog(options, deps, { ...found, cutBytes: 0, hollowIndex: 0n });
   }
 
   get metadata(): Uint8Array {
@@ -133,6 +132,11 @@ export class SegmentLog {
   /** Index of the newest durable entry. */
   get lastIndex(): bigint {
     return this.#table.lastIndex;
+  }
+
+  /** Index of the newest entry that {@link hollow} has emptied; undefined if the log has none. */
+  get hollowIndex(): bigint | undefined {
+    return this.#hollowIndex < this.firstIndex ? undefined : this.#hollowIndex;
   }
 
   /** The term of an entry, or of the one before {@link firstIndex}; undefined for any other. */
@@ -217,6 +221,35 @@ export class SegmentLog {
       if (oldest === undefined || next === undefined || next.baseIndex >= this.firstIndex) return;
       await this.#removeSegment(oldest);
     }
+  }
+
+  /** Gives back the zeros that were written ahead. */
+  async trim(): Promise<void> {
+    this.#assertIdle();
+    const tail = this.#tail;
+    await tail.file.truncate(tail.end);
+    await tail.file.sync();
+    tail.allocated = tail.end;
+  }
+
+  /** The space that {@link hollow} frees for an entry, in bytes. */
+  hollowBytes(index: bigint): number {
+    return holeOf(this.#table.get(index) as Location).length;
+  }
+
+  /** Frees the data of a committed entry, and needs no free space for that. The entry reads as empty from then on. */
+  async hollow(index: bigint): Promise<void> {
+    const { disk } = this.#deps;
+    const location = this.#table.get(index) as Location;
+    const file = await disk.open(location.segment.path, { create: false, mode: FILE_MODE, writeThrough: true });
+    try {
+      await file.write(location.start + KIND_AT, [Uint8Array.of(RecordKind.HOLLOW)]);
+    } finally {
+      await file.close();
+    }
+    if (index > this.#hollowIndex) this.#hollowIndex = index;
+    const { position, length } = holeOf(location);
+    await disk.punchHole(location.segment.path, position, length);
   }
 
   /** Closes the log, and removes its files. */
@@ -312,6 +345,7 @@ export class SegmentLog {
 
   #parseEntry(bytes: Uint8Array, { segment, start }: Location, at: number): Entry {
     const record = parseRecord(bytes, at, segment.salt);
+    if (record?.kind === RecordKind.HOLLOW) return { ...decodeEntry(record.payload), Data: NO_BYTES };
     if (record?.kind !== RecordKind.ENTRY) throw damaged(segment.path, start, 'a record was changed while in use');
     const entry = decodeEntry(record.payload);
     return isSealed(entry) ? { ...entry, Data: this.#deps.cipher.open(entry.Data) } : entry;

@@ -1,6 +1,6 @@
 import { Code, isSwarmError, SwarmError } from '../../base/index.js';
 import { crc32c } from './crc32c.js';
-import { FRAME_BYTES, type FoundRecord, parseRecord, RECORD_ALIGNMENT } from './record.js';
+import { FRAME_BYTES, type FoundRecord, parseRecord, RECORD_ALIGNMENT, RecordKind } from './record.js';
 
 /** Version of the file format. Readers refuse a higher one. */
 export const FORMAT_VERSION = 1;
@@ -138,7 +138,8 @@ function hasLaterBatch(
 ): boolean {
   for (let at = from; at < to && at + FRAME_BYTES <= bytes.length; at += RECORD_ALIGNMENT) {
     const record = parseRecord(bytes, at, salt);
-    if (record !== undefined && record.batch > batch) return true;
+    // Any data may look like a hollow record, which has no checksum.
+    if (record !== undefined && record.kind !== RecordKind.HOLLOW && record.batch > batch) return true;
   }
   return false;
 }

@@ -210,6 +210,7 @@ async function* readRecords(file: DiskFile, path: string): AsyncGenerator<FoundR
     const bytes = await readWhole(file, position);
     let at = 0;
     for (let record = parseRecord(bytes, at, salt); record !== undefined; record = parseRecord(bytes, at, salt)) {
+      if (record.kind === RecordKind.HOLLOW) throw damaged(path, position + at, 'a record is damaged');
       if (record.batch !== batch)
         throw damaged(path, position + at, `record ${record.batch} is in the place of ${batch}`);
       yield record;

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/index.js';
-import { trimLog, type SegmentLog } from '../log/index.js';
-import { stateDirectories, type LogDeps } from './load-state.js';
+import type { SegmentLog } from '../log/index.js';
+import type { LogDeps } from './load-state.js';
 import type { Snapshotter } from './snapshotter.js';
 
 /** The free space is read whenever the log has grown by this share of the interval between snapshots: 1 MiB by default. */
@@ -11,9 +11,6 @@ const MARGIN_STEPS = 4;
 
 /** On a disk that stays short, a state is written again only once the log has grown by this share of it. */
 const LOG_PER_STATE_MIN = 1 / 4;
-
-/** With less free space, a start may fail before the log can be shrunk. */
-const START_BYTES = 2n ** 21n;
 
 interface DiskGuardDeps extends Pick<LogDeps, 'disk' | 'log'> {
   readonly segments: SegmentLog;
@@ -59,17 +56,5 @@ export class DiskGuard {
     // The next snapshot is at most as large as the last one and the entries since.
     const isShort = freeBytes < snapshotter.bytes + logBytes + MARGIN_STEPS * this.#stepBytes;
     if (isShort && logBytes > LOG_PER_STATE_MIN * snapshotter.bytes) await shrink();
-  }
-}
-
-/**
- * The write that has filled a disk has taken all that was left of it. This gives that back before the node opens any file,
- * so that there is room for the snapshot. An error is left to the member, which opens the log next.
- */
-export async function makeRoomForStart(stateDir: string, { disk, log }: Pick<LogDeps, 'disk' | 'log'>): Promise<void> {
-  try {
-    if ((await disk.freeBytes(stateDir)) < START_BYTES) await trimLog(disk, stateDirectories(stateDir).wal);
-  } catch (error) {
-    log.debug({ error: errorText(error) }, 'cannot trim the log');
   }
 }

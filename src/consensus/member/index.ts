@@ -7,4 +7,4 @@ export * from './removal.js';
 export { decodeSnapshot } from './snapshot-message.js';
 export { newMemberId } from './term-start.js';
 export { outdatedCause, OutdatedMark } from './outdated-log.js';
-export { makeRoomForStart } from './disk-guard.js';
+export { makeRoomForStart } from './make-room.js';

@@ -117,6 +117,10 @@ async function connect(log: SegmentLog, snapshot: SnapshotName | undefined, dire
     const commit = log.hardState.commit > snapshot.index ? log.hardState.commit : snapshot.index;
     await log.reset(snapshot.index, snapshot.term, { ...log.hardState, commit });
   }
+  // Hollow entries must reach neither followers nor watches.
+  if (snapshot !== undefined && log.hollowIndex !== undefined && log.hollowIndex <= snapshot.index) {
+    await log.compact(log.hollowIndex);
+  }
   if (log.hardState.commit > log.lastIndex) {
     const { commit } = log.hardState;
     throw damaged(directory, 0, `entries ${log.lastIndex + 1n} to ${commit} were committed and are missing`);

@@ -2,7 +2,6 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { SILENT_LOGGER } from '../../base/index.js';
 import { MessageType } from '../../raft/index.js';
 import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
-import { makeRoomForStart } from './disk-guard.js';
 import { proposeCreation } from './fakes.test-helper.js';
 import { ids, type Running, startMember } from './member.test-helper.js';
 import type { RaftNodeOptions } from './options.js';
@@ -81,22 +80,6 @@ describe('the log of a single member', () => {
     await running.stop();
     const again = await start(disk, SMALL);
     expect(again.store.ids).toEqual(ids(1, 200));
-    await again.stop();
-  });
-
-  it('gives back the zeros that it has written ahead, only if the disk is full', async () => {
-    const disk = new SimDisk();
-    const running = await start(disk, {});
-    await write(running, ids(1, 3), KB);
-    await running.stop();
-    await makeRoomForStart('/state', { disk, log: SILENT_LOGGER });
-    expect(await usedBytes(disk)).toBeGreaterThan(MB);
-    disk.isFull = true;
-    await makeRoomForStart('/state', { disk, log: SILENT_LOGGER });
-    expect(await usedBytes(disk)).toBeLessThan(10 * KB);
-    disk.isFull = false;
-    const again = await start(disk, {});
-    expect(again.store.ids).toEqual(ids(1, 3));
     await again.stop();
   });
 

@@ -252,6 +252,7 @@ export class Member implements CoreOwner, TransportListener {
     for (const change of this.#start.changes) {
       this.machine.confState = this.core.act((raw) => raw.applyConfChange(change));
     }
+    if (this.#start.segments.hollowIndex !== undefined) await this.#replaceHollowLog();
     // Before the first write, which fails if the log has filled the disk.
     this.#policy = policyOf(this.#deps.store, this.#defaults);
     this.#snapshotIfDue();
@@ -261,6 +262,12 @@ export class Member implements CoreOwner, TransportListener {
     if (!this.isAlone) return;
     this.core.act((raw) => raw.campaign());
     await this.settle();
+  }
+
+  /** Followers and watches must never get a hollow entry, so the start fails if this does. */
+  async #replaceHollowLog(): Promise<void> {
+    await this.#start.segments.endSegment();
+    await this.snapshotter.saveNow(this.machine.save(), this.#life.signal);
   }
 
   /** Completes all pending work. For use before the loops run. */

@@ -1,4 +1,5 @@
 import { fromBinary, RaftMemberSchema } from '../../api/index.js';
+import { Code, SwarmError } from '../../base/index.js';
 import type { MemberState } from './initial-state.js';
 import { type LogDeps, loadState } from './load-state.js';
 
@@ -15,6 +16,10 @@ export async function readMemberState(
   if (loaded === undefined) return undefined;
   const { log, snapshot } = loaded;
   try {
+    if (log.hollowIndex !== undefined) {
+      const text = 'this manager stopped while it was recovering from a full disk: start swarmd once to complete that';
+      throw new SwarmError(Code.FAILED_PRECONDITION, text);
+    }
     return {
       member: fromBinary(RaftMemberSchema, log.metadata),
       snapshot: snapshot?.contents,

@@ -174,9 +174,10 @@ class Replay {
     // A member without followers would drop older entries again.
     const neededFrom = last - ENTRIES_ALONE_MAX;
     const isNeeded = (entry: Entry): boolean => entry.Index >= neededFrom || this.#machine.membership.members.size > 1;
+    const hasGaps = this.#segments.hollowIndex !== undefined;
     await this.#read(last, isNeeded, (entry) => {
       if (entry.Index <= this.#machine.applied) return;
-      const applied = this.#machine.replay(entry);
+      const applied = hasGaps ? this.#machine.replayOverGaps(entry) : this.#machine.replay(entry);
       if (applied.kind === 'change') this.changes.push(applied.change);
     });
     this.#machine.completeReplay();

@@ -1,4 +1,4 @@
-import type { StoreAction, StoreSnapshot } from '../../api/index.js';
+import { type StoreAction, StoreActionKind, type StoreSnapshot } from '../../api/index.js';
 import { Code, SwarmError, LONG_STEP, type Pace } from '../../base/index.js';
 import {
   confChangeOf,
@@ -93,6 +93,24 @@ export class StateMachine {
     this.#term = entry.Term;
     this.#mergedIndex = entry.Index;
     if (this.#merged.isFull) this.completeReplay();
+    return DATA;
+  }
+
+  /**
+   * Like {@link replay}, for a log with hollow entries. An action may then meet any earlier state of its object, or
+   * none, so it simply replaces that. The store is right again once all committed entries are replayed.
+   */
+  replayOverGaps(entry: Entry): Applied {
+    if (isConfChangeEntry(entry)) return this.apply(entry);
+    for (const { action, target } of this.decode({ ...entry, Data: entry.Data.slice() })) {
+      const { case: table, value } = target;
+      if (table === undefined) throw new SwarmError(Code.INVALID_ARGUMENT, 'unrecognized action type');
+      const isNew = this.#store.view((tx) => tx.get(table, value.id)) === undefined;
+      const object = action === StoreActionKind.STORE_ACTION_REMOVE ? undefined : value;
+      this.#store.applyOutcomes([{ table, id: value.id, isNew, object }], entry.Index);
+    }
+    this.#applied = entry.Index;
+    this.#term = entry.Term;
     return DATA;
   }
 

@@ -30,7 +30,11 @@ export function lockDirectory(path: string): DiskLock {
       { details: { path } },
     );
   }
-  writeFileSync(`${path}/${HOLDER_FILE}`, `${process.pid}\n`, { mode: 0o600 });
+  try {
+    writeFileSync(`${path}/${HOLDER_FILE}`, `${process.pid}\n`, { mode: 0o600 });
+  } catch {
+    // The disk is full. The lock holds without the name of its holder.
+  }
   return {
     release: () => {
       if (database.isOpen) database.close();

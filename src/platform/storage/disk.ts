@@ -1,6 +1,7 @@
+import { execFile } from 'node:child_process';
 import { constants, writev } from 'node:fs';
 import { access, type FileHandle, open, readdir, readFile, rename, rm, statfs } from 'node:fs/promises';
-import { getSystemErrorMessage } from 'node:util';
+import { getSystemErrorMessage, promisify } from 'node:util';
 import {
   Code,
   TransientSet,
@@ -119,6 +120,12 @@ export class NodeDisk implements Disk {
   async freeBytes(path: string): Promise<bigint> {
     const { bavail, bsize } = await attempt('get the status of', path, () => statfs(path, { bigint: true }));
     return bavail * bsize;
+  }
+
+  /** Node.js lacks the system call, so this runs the program of util-linux. */
+  async punchHole(path: string, position: number, length: number): Promise<void> {
+    const words = ['--punch-hole', '--offset', String(position), '--length', String(length), path];
+    await attempt('run fallocate on', path, () => promisify(execFile)('fallocate', words));
   }
 }
 

@@ -45,10 +45,10 @@ export class StateDisk {
   }
 
   /** Creates and mounts the file system. The clean-up of `directory` unmounts it. */
-  static async mount(directory: string, name: string, mountPoint: string): Promise<StateDisk> {
+  static async mount(directory: string, name: string, mountPoint: string, bytes = DISK_BYTES): Promise<StateDisk> {
     const disk = new StateDisk(directory, name, mountPoint);
     writeFileSync(disk.#image, '');
-    truncateSync(disk.#image, DISK_BYTES);
+    truncateSync(disk.#image, bytes);
     mkdirSync(mountPoint, { recursive: true, mode: 0o700 });
     await must('mkfs.ext4', ['-q', '-m', '0', disk.#image]);
     await must('mount', ['-o', 'loop', disk.#image, mountPoint]);
@@ -69,10 +69,11 @@ export class StateDisk {
     const { bavail, blocks, bsize } = statfsSync(this.#mountPoint);
     if (blocks * bsize > DISK_BYTES) throw new Error(`${this.#mountPoint} is not mounted any more`);
     const [reserved, last] = FILLERS.map((name) => join(this.#mountPoint, name)) as [string, string];
-    await must('fallocate', ['--length', String(Math.max(1, bavail * bsize - (leftBytes ?? LAST_BYTES))), reserved]);
+    const reservedBytes = bavail * bsize - (leftBytes ?? LAST_BYTES);
+    if (reservedBytes > 0) await must('fallocate', ['--length', String(reservedBytes), reserved]);
     if (leftBytes !== undefined) return;
     // dd fails when the disk is full, as intended.
-    await runCommand('dd', ['if=/dev/zero', `of=${last}`, 'bs=4096'], { timeoutMs: 60_000 });
+    await runCommand('dd', ['if=/dev/zero', `of=${last}`, 'bs=1024'], { timeoutMs: 60_000 });
   }
 
   /** Frees the space that {@link fill} used. */

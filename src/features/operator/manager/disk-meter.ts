@@ -40,6 +40,7 @@ export class DiskMeter {
       syncDirectory: (path) => disk.syncDirectory(path),
       lock: (path) => disk.lock(path),
       freeBytes: (path) => disk.freeBytes(path),
+      punchHole: (path, position, length) => disk.punchHole(path, position, length),
     };
   }
 
