@@ -14,7 +14,7 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
-import { HOUR_MS } from '../base/index.js';
+import { cachedIfFrozen, HOUR_MS } from '../base/index.js';
 import { pinOf } from './data-pin.js';
 import { memberOf } from './members.js';
 import { replicasOf, type Replica } from './replicas.js';
@@ -98,6 +98,10 @@ function lackingNode(service: Service, nodes: readonly Node[]): Node | undefined
 }
 
 function unavailable(node: Node | undefined): AwaitedNode | undefined {
-  if (node === undefined || !(isDown(node) || isDrained(node))) return undefined;
-  return { awaited: `node ${nodeName(node)}, which is ${isDown(node) ? 'down' : 'drained'}`, node };
+  return node && awaitedIfAway(node);
 }
+
+const awaitedIfAway = cachedIfFrozen((node: Node): AwaitedNode | undefined => {
+  if (!(isDown(node) || isDrained(node))) return undefined;
+  return { awaited: `node ${nodeName(node)}, which is ${isDown(node) ? 'down' : 'drained'}`, node };
+});

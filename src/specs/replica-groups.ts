@@ -23,16 +23,23 @@ export interface ReplicaGroup<T> {
 
 /** Groups the tasks of one service into its replicas, in the order of their slots. */
 export function groupReplicas<T>(tasks: readonly T[], read: TaskReader<T>): readonly ReplicaGroup<T>[] {
-  // Each task is read once, and not in each comparison.
-  const [slots, times] = [tasks.map(read.slotOf), tasks.map(read.createdMs)];
-  const order = [...tasks.keys()].sort(
-    (a, b) => (slots[a] ?? 0) - (slots[b] ?? 0) || (times[b] ?? 0) - (times[a] ?? 0),
-  );
-  const sorted = order.map((at) => tasks[at] as T);
-  return [...Map.groupBy(sorted, read.keyOf)].map(([key, own]) => {
-    const live = own.filter(read.isLive);
-    return { key, tasks: own, live, running: live.find(read.isRunning) };
-  });
+  const groups: ReplicaGroup<T>[] = [];
+  const add = (own: readonly T[], key: string): void => {
+    const live = own.every(read.isLive) ? own : own.filter(read.isLive);
+    groups.push({ key, tasks: own, live, running: live.find(read.isRunning) });
+  };
+  // An object lists its integer keys in ascending order, so the slots need no sorting.
+  for (const inSlot of Object.values(Object.groupBy(tasks, read.slotOf)) as T[][]) {
+    if (inSlot.length === 1) add(inSlot, read.keyOf(inSlot[0] as T));
+    else Map.groupBy(newestFirst(inSlot, read), read.keyOf).forEach(add);
+  }
+  return groups;
+}
+
+/** Reads each task's time once, and not in each comparison. */
+function newestFirst<T>(tasks: readonly T[], read: TaskReader<T>): readonly T[] {
+  const timed = tasks.map((task) => ({ task, ms: read.createdMs(task) }));
+  return timed.sort((a, b) => b.ms - a.ms).map(({ task }) => task);
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
+import { cached } from '../base/index.js';
 import { groupReplicas, keyOfReplica, type ReplicaGroup } from './replica-groups.js';
 
 /** When a replica counts as running. The more harm a false positive would do, the longer it must have run. */
@@ -33,15 +34,29 @@ export const THRESHOLDS = {
   member: { afterCrashMs: 120_000 },
 } as const;
 
+/** The replicas of so many tasks are worth keeping. */
+const LONG_LIST = 256;
+
 /** How one replica of a service is doing. */
 export interface Replica extends ReplicaGroup<Task> {
   /** The tasks that ended without being stopped or removed. */
   readonly ends: readonly Task[];
 }
 
-export function replicasOf(service: Service, tasks: readonly Task[]): readonly Replica[] {
+/**
+ * The list must not change afterwards. The store returns the same long list until one of its tasks changes, so the
+ * rules that ask in a row share one result.
+ */
+export function replicasOf({ spec }: Service, tasks: readonly Task[]): readonly Replica[] {
+  const isReplicatedJob = spec?.mode.case === 'replicatedJob';
+  return isReplicatedJob || tasks.length < LONG_LIST ? grouped(tasks, isReplicatedJob) : groupedOnce(tasks);
+}
+
+const groupedOnce = cached((tasks: readonly Task[]) => grouped(tasks, false));
+
+function grouped(tasks: readonly Task[], isReplicatedJob: boolean): readonly Replica[] {
   return groupReplicas(tasks, {
-    keyOf: (task) => replicaKey(service, task),
+    keyOf: ({ slot, nodeId }) => keyOfReplica(Number(slot), nodeId, isReplicatedJob),
     slotOf: ({ slot }) => Number(slot),
     createdMs,
     isLive,

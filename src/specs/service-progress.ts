@@ -171,6 +171,7 @@ function slotsOf({ service, tasks, nodes }: ServiceView, dirty: (task: Task) => 
  * neither does one on a node that is lost.
  */
 function lastFailure(newestFirst: readonly Task[], nodes: readonly Node[]): Task | undefined {
+  if (!newestFirst.some(hasFailed)) return undefined;
   const wasStopped = (task: Task): boolean =>
     !isRunnable(task) && taskState(task) >= TaskState.RUNNING && !hasFailed(task) && !isComplete(task);
   // While the replica has a new task, the store's versions tell how the one before it has ended, even if the clock was

@@ -105,7 +105,7 @@ export class DelayedStarts {
   }
 
   /** Removes and returns the tasks that may start now. */
-  takeDue(monotonicMs: number): readonly DueStart[] {
+  takeDue(monotonicMs: number, countMax = Infinity): readonly DueStart[] {
     const due: DueStart[] = [];
     for (let taskId = this.#heap.takeDue(monotonicMs); taskId !== undefined; taskId = this.#heap.takeDue(monotonicMs)) {
       const start = this.#starts.get(taskId);
@@ -113,6 +113,7 @@ export class DelayedStarts {
       if (start === undefined || readyAtMs(start) > monotonicMs) continue;
       due.push({ taskId, restart: start.restart });
       this.cancel(taskId);
+      if (due.length >= countMax) break;
     }
     return due;
   }

@@ -44,6 +44,9 @@ import {
   type TaskPlace,
 } from './task.js';
 
+/** More starts would stall the leader. The rest stays due, so the next pass follows at once. */
+const STARTS_PER_PASS_MAX = 2_000;
+
 export interface RestartContext extends Instant {
   readonly cluster: Cluster | undefined;
 }
@@ -194,7 +197,7 @@ export class RestartSupervisor {
   /** Starts every task that is due. Returns those that ended or lost their node while they were held. */
   startDue(batch: Batch, monotonicMs: number): readonly string[] {
     const failed: string[] = [];
-    for (const { taskId, restart } of this.delays.takeDue(monotonicMs)) {
+    for (const { taskId, restart } of this.delays.takeDue(monotonicMs, STARTS_PER_PASS_MAX)) {
       batch.update((tx) => {
         const task = tx.get('task', taskId);
         if (task === undefined) return;

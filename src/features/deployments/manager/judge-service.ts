@@ -197,7 +197,7 @@ function classifyTasks(
   { startedMs, goesBack }: DeploymentContext,
 ): ClassifiedTasks {
   const run = service.jobStatus?.jobIteration?.index ?? 0n;
-  const all = tasksOf(service.id).filter((task) => !isJob || jobRunOf(task) === run);
+  const all = isJob ? tasksOf(service.id).filter((task) => jobRunOf(task) === run) : tasksOf(service.id);
   const check = new DirtyCheck();
   // The deployed tasks are normally those that match the service's spec. If the service has rolled itself back, it has
   // the old spec again, so they are those that differ from it.

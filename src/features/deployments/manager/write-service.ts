@@ -108,8 +108,10 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
     };
   }
   const tasks = tx.find('task', by.service(serviceId));
-  const isWithoutNode = replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).size > 0;
-  const needsForce = sameTaskSpec(before.spec.task, after.spec.task) && hasGivenUp(before, tasks) && !isWithoutNode;
+  const needsForce =
+    sameTaskSpec(before.spec.task, after.spec.task) &&
+    hasGivenUp(before, tasks) &&
+    replicasWithoutNode(before, tasks, () => tx.find('node', by.all())).size === 0;
   const store = (change: DeployedService_Change): DeployedService => {
     const desired = { serviceId, spec: withForceUpdate(spec, (spec.task?.forceUpdate ?? 0n) + 1n), rollback: false };
     return deployedService(storeService(tx, context, needsForce ? draftService(tx, context, desired) : draft), change);
@@ -135,7 +137,7 @@ function writeSpec(tx: WriteTransaction, declared: ServiceSpec, writer: Writer):
  * does not restart a service whose other replicas run.
  */
 function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
-  if (isJob(service) || isStopped(service)) return false;
+  if (isJob(service) || isStopped(service) || !tasks.some(hasFailed)) return false;
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
   const isFailing = ({ ends: [ended], tasks: own }: Replica): boolean =>
     ended !== undefined && hasFailed(ended) && !own.some(isRunning);
@@ -143,8 +145,9 @@ function hasGivenUp(service: Service, tasks: readonly Task[]): boolean {
 }
 
 function hasCompleted(service: Service, tasks: readonly Task[]): boolean {
+  if (!tasks.some(isComplete)) return false;
   const newest = replicasOf(service, tasks).flatMap((replica) => replica.tasks.slice(0, 1));
-  return newest.length > 0 && newest.every((task) => hasEndedItself(task) && isComplete(task));
+  return newest.every((task) => hasEndedItself(task) && isComplete(task));
 }
 
 function withForceUpdate(spec: ServiceSpec, forceUpdate: bigint): ServiceSpec {
