@@ -138,3 +138,33 @@ it.each([
   await clock.advance(60_000);
   expect(seen.done).toEqual(new Set(['bad', 'good']));
 });
+
+it.each([
+  { readsAll: true, readingMs: 10, passes: 6 },
+  { readsAll: true, readingMs: 0, passes: 101 },
+  { readsAll: false, readingMs: 10, passes: 101 },
+])('100 changes in a second cause $passes passes of $readingMs ms, if readsAll is $readsAll', async (given) => {
+  const [simulated, stop] = [new SimClock(), new AbortController()];
+  const store = new MemoryStore({}, { clock: simulated });
+  const seen = { passes: 0, nodes: 0 };
+  const clock = {
+    nowMs: () => simulated.nowMs(),
+    monotonicMs: () => simulated.monotonicMs() + seen.passes * given.readingMs,
+    setTimer: simulated.setTimer.bind(simulated),
+  };
+  const act = async (): Promise<undefined> => {
+    seen.passes++;
+    seen.nodes = store.view((tx) => tx.find('node', by.all())).length;
+    return undefined;
+  };
+  const reconciler = { tables: ['node'] as const, readsAll: given.readsAll, observe: () => undefined, act };
+  const running = runReconciler(() => reconciler, { store, clock, log: SILENT_LOGGER }, stop.signal);
+  for (let at = 0; at < 100; at++) {
+    await store.update((tx) => tx.create('node', create(NodeSchema, { id: `node${at}` })));
+    await simulated.advance(10);
+  }
+  await simulated.advance(1_000);
+  expect(seen).toEqual({ passes: given.passes, nodes: 100 });
+  stop.abort(new Error('over'));
+  await running;
+});

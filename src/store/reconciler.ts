@@ -22,6 +22,9 @@ const RETRY_MS = 1000;
 /** A reconciler that has run this long starts its back-off again. */
 const STABLE_MS = 120_000;
 
+/** The rest after a pass that reads all: a multiple of its time, up to a limit. A short pass needs none. */
+const REST = { factor: 20, passMsMin: 1, msMax: 250 };
+
 /**
  * Brings stored objects in line with their declared state: records which ones to examine, then acts on their current
  * state.
@@ -31,6 +34,11 @@ export interface Reconciler {
   readonly tables: readonly TableName[];
   /** Selects among their changes. Evaluated by the publisher, so that other changes are never queued. */
   readonly filter?: (event: ObjectEvent) => boolean;
+  /**
+   * Set if each pass begins by reading all objects of some kind. It then rests in proportion to the time that this has
+   * taken, so that a burst of changes in a large swarm gets few passes.
+   */
+  readonly readsAll?: boolean;
   /** Records what to examine. Must be very cheap: it is called for every change. */
   observe(event: ObjectEvent): void;
   /**
@@ -109,8 +117,12 @@ async function untilMissed(
     for (;;) {
       signal.throwIfAborted();
       const startMs = clock.monotonicMs();
-      const wakeAtMs = isolation.endPass(startMs, await reconciler.act(new Pace(clock, children.signal), isolation));
+      const acting = reconciler.act(new Pace(clock, children.signal), isolation);
+      const readingMs = clock.monotonicMs() - startMs;
+      const wakeAtMs = isolation.endPass(startMs, await acting);
       acted();
+      if (reconciler.readsAll === true && readingMs >= REST.passMsMin)
+        await sleep(clock, Math.min(REST.factor * readingMs, REST.msMax), children.signal);
       const events = await orMissed(feed.next(wakeAtMs, children.signal));
       if (events === undefined) return;
       const pace = new Pace(clock, children.signal);

@@ -71,6 +71,7 @@ export class ExternalVolumes implements Component {
     return {
       tables: ['node'],
       filter: mayTellMore,
+      readsAll: true,
       observe: ({ object }) => void unasked.add(object.id),
       act: async () => {
         const services = store.view((now) => now.find('service', by.all()));

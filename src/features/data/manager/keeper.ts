@@ -90,6 +90,7 @@ export class DataKeeper implements Component {
     return {
       tables: ['service', 'resource', 'node', 'task'],
       filter: concerns,
+      readsAll: true,
       observe: (event) => {
         const { table, kind, object } = event;
         if (table === 'node' && changesStockManagers(event)) dirty = new Set(all);

@@ -119,6 +119,7 @@ export class CertificateKeeper implements Component {
           return {
             tables: ['service', 'task', 'secret', 'resource'],
             filter: concernsCertificates,
+            readsAll: true,
             observe: (event) => {
               if (event.table !== 'secret' || OWN_CERTIFICATES.holds(event.object) || DNS_RECORDS.holds(event.object))
                 this.#hosts = undefined;

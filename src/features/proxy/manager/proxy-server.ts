@@ -142,6 +142,7 @@ export class ProxyServer implements Component {
     const reconciler = {
       tables: ['resource', 'service', 'task', 'secret'] as const,
       filter: (event: ObjectEvent) => this.#concerns(event) && !isOrderProgress(event),
+      readsAll: true,
       observe: () => undefined,
       act: () => this.#act(),
     };
