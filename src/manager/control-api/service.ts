@@ -19,7 +19,7 @@ import { PLAN_LABEL } from '../../features/labels/model/labels.js';
 import { isCleared } from '../../features/start-order/model/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import { lossIdsInLabel } from '../../specs/losses.js';
-import { by, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
+import { by, deepFreeze, type ReadTransaction, type WriteTransaction } from '../../store/index.js';
 import { pauseIfFailureLeaves } from '../../specs/member-departures.js';
 import { admitServiceSpec } from './admission.js';
 import {
@@ -113,6 +113,18 @@ export function reviewService(tx: ReadTransaction, control: ChangeContext, chang
  * @param seen the version on which an update is based. By default, the current one.
  */
 export function draftService(
+  tx: ReadTransaction,
+  control: ChangeContext,
+  change: ServiceChange,
+  seen?: Version,
+): ServiceDraft {
+  const draft = newDraft(tx, control, change, seen);
+  // The checks compute what they read of a frozen spec only once.
+  deepFreeze(draft.after.spec);
+  return draft;
+}
+
+function newDraft(
   tx: ReadTransaction,
   control: ChangeContext,
   { serviceId, spec: requested, rollback }: ServiceChange,

@@ -1,6 +1,6 @@
 import type { Task } from '../../api/index.js';
 import { Heap } from '../../base/index.js';
-import { spreadValue, type Spread } from '../../specs/spreads.js';
+import { spreadValue } from '../../specs/spreads.js';
 import type { Pipeline } from './filters.js';
 import { FAILURES_MAX, type NodeInfo } from './node-info.js';
 
@@ -40,7 +40,7 @@ export class PlacementTree {
     this.#pipeline = pipeline;
     const ordered = [...nodes.slice(firstIndex), ...nodes.slice(0, firstIndex)];
     const candidates = ordered.map((info, order) => candidateOf(info, order, task, nowMs));
-    this.#root = this.#grow(candidates, pipeline.required.spreads, 0);
+    this.#root = this.#grow(candidates, 0, 0);
   }
 
   /** Places one more task. `take` reserves what it needs on the chosen node. Returns false when no node fits. */
@@ -48,9 +48,9 @@ export class PlacementTree {
     return this.#placeIn(this.#root, take);
   }
 
-  #grow(candidates: readonly Candidate[], spreads: readonly Spread[], order: number): Branch {
+  #grow(candidates: readonly Candidate[], level: number, order: number): Branch {
     const tasks = candidates.reduce((total, candidate) => total + candidate.ofService, 0);
-    const [spread, ...rest] = spreads;
+    const spread = this.#pipeline.required.spreads[level];
     if (spread === undefined) {
       const usable = candidates.filter((candidate) => this.#pipeline.passes(candidate.info));
       return { tasks, order, isLeaf: true, next: new Heap(usable, candidateBefore) };
@@ -62,7 +62,7 @@ export class PlacementTree {
       if (group === undefined) groups.set(value, [candidate]);
       else group.push(candidate);
     }
-    const branches = [...groups.values()].map((group, index) => this.#grow(group, rest, index));
+    const branches = [...groups.values()].map((group, index) => this.#grow(group, level + 1, index));
     return { tasks, order, isLeaf: false, next: new Heap(branches, branchBefore) };
   }
 

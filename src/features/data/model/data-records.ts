@@ -19,8 +19,10 @@ import { DATA_KIND, dataRecordIn, dataResource, dataResourceName, forStorage, no
 import { externalRecord } from './external-records.js';
 import { isPlainService } from './kept-volumes.js';
 import {
+  hasLocalVolume,
   isPerSlot,
   localVolumesOf,
+  mountsFixedName,
   mountsVolume,
   slotOfVolume,
   sourcesWith,
@@ -186,7 +188,7 @@ export function isOnEachNode(tx: ReadTransaction, volume: string): boolean {
 /** Whether the service needs the volume to be on a single node, even if other services expect one on each node. */
 function needsRecord(service: Service, volume: string): boolean {
   const hasOnlyOptionVolumes = staysWithData(service.spec) && sourcesWith(service.spec?.task, 'plain').length === 0;
-  const isOfSlot = !volumePatterns(service).includes(volume);
+  const isOfSlot = !mountsFixedName(service, volume);
   const isUnlabelledSlot = isOfSlot && !staysWithData(service.spec) && staysWithVolume(service, volume);
   return hasOnlyOptionVolumes || storageIn(service, volume) === 'plain' || isUnlabelledSlot;
 }
@@ -201,7 +203,7 @@ export function servicesOf(tx: ReadTransaction, volumes: readonly string[]): rea
 export function tasksOfVolume(tx: ReadTransaction, volume: string): readonly Task[] {
   return servicesOf(tx, [volume])
     .flatMap(({ id }) => tx.find('task', by.service(id)))
-    .filter((task) => localVolumesOf(task).includes(volume));
+    .filter((task) => hasLocalVolume(task, volume));
 }
 
 /**

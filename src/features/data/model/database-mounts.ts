@@ -1,7 +1,6 @@
 import { containerOfSpec, Mount_Type, type ContainerSpec, type Service } from '../../../api/index.js';
-import { cachedIfFrozen } from '../../../base/index.js';
 import { cleanPath, databaseAt, DATABASES, type Database } from './databases.js';
-import { slotOfVolume, volumePattern } from './local-volumes.js';
+import { cachedForSpec, lookUpByVolume, volumePattern } from './local-volumes.js';
 import { programOf, type Program } from './programs.js';
 
 /** A volume or a directory of the node that a container may write to. */
@@ -43,17 +42,13 @@ export function writtenMounts(container: ContainerSpec, program: Program = progr
 
 /** The mounts by which a service writes to a local volume. */
 export function mountsOfVolume(service: Pick<Service, 'id' | 'spec'>, volume: string): readonly WrittenMount[] {
-  return volumeMountsIn(service)
-    .filter(({ pattern }) => slotOfVolume(pattern, volume) !== undefined)
-    .map(({ mount }) => mount);
+  return volumeMountsIn(service)(volume);
 }
 
-const volumeMountsIn = cachedIfFrozen(({ id, spec }: Pick<Service, 'id' | 'spec'>) => {
+const volumeMountsIn = cachedForSpec(({ id, spec }) => {
   const container = containerOfSpec(spec?.task);
-  return (container === undefined ? [] : writtenMounts(container)).flatMap((mount) => {
-    const pattern = mount.isVolume ? volumePattern(mount.source, id, spec?.annotations) : undefined;
-    return pattern === undefined ? [] : { mount, pattern };
-  });
+  const volumes = (container === undefined ? [] : writtenMounts(container)).filter(({ isVolume }) => isVolume);
+  return lookUpByVolume(volumes.map((mount) => [volumePattern(mount.source, id, spec?.annotations), mount] as const));
 });
 
 /** The database whose files the service writes into the volume, as far as its spec tells. */

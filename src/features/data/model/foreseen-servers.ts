@@ -3,7 +3,7 @@ import { remedy } from '../../../base/index.js';
 import { pinOf } from '../../../specs/data-pin.js';
 import type { WrittenMount } from './database-mounts.js';
 import { databaseOf } from './databases.js';
-import { localVolumeSources, staysWithData, withServiceValues } from './local-volumes.js';
+import { cachedForSpec, localVolumeSources, staysWithData, withServiceValues } from './local-volumes.js';
 import { filesText, secondServerRemedy, TWO_SERVERS, sharedLabelAdvice } from './server-texts.js';
 import {
   mayShareFiles,
@@ -72,10 +72,13 @@ export function foreseenSecondServer(
   return undefined;
 }
 
-function isOneLocalVolume({ id, spec }: DeclaredService, { source, isVolume, directory }: WrittenMount): boolean {
-  const sources = localVolumeSources(spec?.task).map((one) => withServiceValues(one, id, spec?.annotations));
-  return isVolume && sources.includes(source) && !(source + directory).includes('{{');
+function isOneLocalVolume(service: DeclaredService, { source, isVolume, directory }: WrittenMount): boolean {
+  return isVolume && expandedSources(service).has(source) && !(source + directory).includes('{{');
 }
+
+const expandedSources = cachedForSpec(
+  ({ id, spec }) => new Set(localVolumeSources(spec?.task).map((one) => withServiceValues(one, id, spec?.annotations))),
+);
 
 function isBoundToNode({ spec }: DeclaredService): boolean {
   return staysWithData(spec) || pinOf(spec?.task) !== '';

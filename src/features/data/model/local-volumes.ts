@@ -10,6 +10,8 @@ import { cachedIfFrozen } from '../../../base/index.js';
 import { isDefaultBackup } from '../../../specs/job-kinds.js';
 import { COPY_LABEL, DATA_LABEL } from './labels.js';
 
+type Declared = Pick<Service, 'id' | 'spec'>;
+
 /** The template for the task's slot, which is the only template that a volume pattern keeps. */
 const SLOT = '{{.Task.Slot}}';
 
@@ -87,13 +89,45 @@ export function sourcesWith(spec: TaskSpec | undefined, storage: VolumeStorage):
  * The kind of storage that the service's mount declares for the volume. Undefined if the service does not mount the
  * volume, or mounts it as `shared` storage.
  */
-export function storageIn({ id, spec }: Pick<Service, 'id' | 'spec'>, volume: string): VolumeStorage | undefined {
-  return (['plain', 'fixed', 'bound', 'memory'] as const).find((storage) =>
-    sourcesWith(spec?.task, storage).some((source) => {
-      const pattern = volumePattern(source, id, spec?.annotations);
-      return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
-    }),
-  );
+export function storageIn(service: Declared, volume: string): VolumeStorage | undefined {
+  return storagesIn(service)(volume)[0];
+}
+
+const storagesIn = cachedForSpec(({ id, spec }) =>
+  lookUpByVolume(
+    (['plain', 'fixed', 'bound', 'memory'] as const).flatMap((storage) =>
+      sourcesWith(spec?.task, storage).map(
+        (source) => [volumePattern(source, id, spec?.annotations), storage] as const,
+      ),
+    ),
+  ),
+);
+
+/**
+ * Computes once for a service whose spec is frozen, as that of a stored service or a draft is.
+ * @__NO_SIDE_EFFECTS__
+ */
+export function cachedForSpec<V extends object>(compute: (service: Declared) => V): (service: Declared) => V {
+  const lastOf = cachedIfFrozen((_spec: ServiceSpec): { id?: string; value?: V } => ({}));
+  return (service) => {
+    const last = service.spec === undefined ? {} : lastOf(service.spec);
+    if (last.value === undefined || last.id !== service.id) [last.id, last.value] = [service.id, compute(service)];
+    return last.value;
+  };
+}
+
+/** Finds the values whose pattern includes a volume, in their order. It reads no pattern that names another volume. */
+export function lookUpByVolume<T>(
+  entries: readonly (readonly [pattern: string | undefined, value: T])[],
+): (volume: string) => readonly T[] {
+  const listed = entries.flatMap(([pattern, value], at) => (pattern === undefined ? [] : { pattern, value, at }));
+  const byName = Map.groupBy(listed, ({ pattern }) => (isPerSlot(pattern) ? SLOT : pattern));
+  const perSlot = byName.get(SLOT) ?? [];
+  byName.delete(SLOT);
+  return (volume) => {
+    const ofSlots = perSlot.filter(({ pattern }) => slotOfVolume(pattern, volume) !== undefined);
+    return [...(byName.get(volume) ?? []), ...ofSlots].sort((a, b) => a.at - b.at).map(({ value }) => value);
+  };
 }
 
 /**
@@ -131,7 +165,7 @@ export function mountsLocalVolumes({ spec }: Pick<Service, 'spec'>): boolean {
 }
 
 /** The {@link volumePattern} of each local volume of the service. */
-export const volumePatterns = cachedIfFrozen(({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly string[] => {
+export const volumePatterns = cachedForSpec(({ id, spec }): readonly string[] => {
   // A default backup only follows its volume. It must not make the volume count as used.
   if (isDefaultBackup({ spec })) return NONE;
   return localVolumeSources(spec?.task).flatMap((source) => volumePattern(source, id, spec?.annotations) ?? []);
@@ -159,9 +193,18 @@ export function slotOfVolume(pattern: string, volume: string): bigint | 'all' | 
   return /^[1-9]\d*$/.test(slot) && volumeInSlot(pattern, BigInt(slot)) === volume ? BigInt(slot) : undefined;
 }
 
-export function mountsVolume(service: Pick<Service, 'id' | 'spec'>, volume: string): boolean {
-  return volumePatterns(service).some((pattern) => slotOfVolume(pattern, volume) !== undefined);
+export function mountsVolume(service: Declared, volume: string): boolean {
+  return patternsIn(service)(volume).length > 0;
 }
+
+/** Whether all replicas of the service mount the volume under this name. */
+export function mountsFixedName(service: Declared, volume: string): boolean {
+  return patternsIn(service)(volume).includes(volume);
+}
+
+const patternsIn = cachedForSpec((service) =>
+  lookUpByVolume(volumePatterns(service).map((pattern) => [pattern, pattern] as const)),
+);
 
 /** The task's local volumes whose names are the same on every node. */
 export function localVolumesOf(task: Task): readonly string[] {
@@ -176,3 +219,9 @@ const volumesOfTask = cachedIfFrozen(({ spec, serviceId, serviceAnnotations, slo
   });
   return [...new Set(names)];
 });
+
+export function hasLocalVolume(task: Task, volume: string): boolean {
+  return localVolumeSources(task.spec).length > 0 && volumeSetOfTask(task).has(volume);
+}
+
+const volumeSetOfTask = cachedIfFrozen((task: Task) => new Set(volumesOfTask(task)));

@@ -15,7 +15,7 @@ import { isWithin } from '../../../base/index.js';
 import { writtenMounts, type WrittenMount } from './database-mounts.js';
 import type { Database } from './databases.js';
 import { DATA_SHARED_LABEL } from './labels.js';
-import { withServiceValues } from './local-volumes.js';
+import { cachedForSpec, withServiceValues } from './local-volumes.js';
 import { isSameProgram, programOf, type Program } from './programs.js';
 
 /** A service that is stored, or is only planned so far. */
@@ -46,9 +46,9 @@ export function taskAsWriter(task: Task, commandLine = ''): Writer {
 }
 
 /** Describes the program and the writable mounts that each task of the service has. */
-export function serviceAsWriter({ id, spec }: DeclaredService): Writer {
-  return { isJob: isJob({ spec }), ...writerOf(id, spec?.annotations, spec?.task, '') };
-}
+export const serviceAsWriter = cachedForSpec(
+  ({ id, spec }): Writer => ({ isJob: isJob({ spec }), ...writerOf(id, spec?.annotations, spec?.task, '') }),
+);
 
 /**
  * The conflict between two writers of a database's files: both are known to be its server, both run the same program,

@@ -7,7 +7,7 @@ import { isCronJob } from '../../../specs/job-kinds.js';
 import { memberOf } from '../../../specs/members.js';
 import { mountsOfVolume } from './database-mounts.js';
 import { declinesToKeep } from './kept-volumes.js';
-import { isPerSlot, staysWithData, storageIn, volumePatterns } from './local-volumes.js';
+import { isPerSlot, mountsFixedName, staysWithData, storageIn, volumePatterns } from './local-volumes.js';
 
 type Declared = Pick<Service, 'id' | 'spec'>;
 
@@ -20,7 +20,7 @@ export function staysWithVolume(service: Declared, volume: string): boolean {
   const storage = storageIn(service, volume);
   if (storage === 'plain') return true;
   // If the replicas of a spread service use one name, its driver options may lead to the same files on every node.
-  const mayBeEverywhere = isSpread(service) && volumePatterns(service).includes(volume);
+  const mayBeEverywhere = isSpread(service) && mountsFixedName(service, volume);
   return (storage === 'fixed' || storage === 'bound') && !mayBeEverywhere;
 }
 
@@ -52,7 +52,7 @@ export function isCacheOf(users: readonly Declared[], volume: string): boolean {
 export function mayHaveCopies(service: Declared, volume: string): boolean {
   const { spec } = service;
   const hasOneTask = spec?.mode.case === 'replicated' ? spec.mode.value.replicas <= 1n : !isSpread(service);
-  return !hasOneTask && !staysWithData(spec) && !isPerSlot(volume) && volumePatterns(service).includes(volume);
+  return !hasOneTask && !staysWithData(spec) && mountsFixedName(service, volume);
 }
 
 /** Whether the service's tasks have to run on several nodes and all mount this name, so that each node has its own. */

@@ -19,7 +19,7 @@ import { dataRecord } from './data-records.js';
 import { databaseIn } from './database-mounts.js';
 import { cleanPath, databaseOf } from './databases.js';
 import { declinesToKeep } from './kept-volumes.js';
-import { slotOfVolume, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
+import { cachedForSpec, lookUpByVolume, volumeInSlot, volumePattern, volumePatterns } from './local-volumes.js';
 import { sharesData } from './servers.js';
 import { asksForRecord } from './staying-volumes.js';
 import { usersOfVolume, type VolumeUsers } from './volume-users.js';
@@ -212,9 +212,11 @@ export function needsExisting(service: Declared, volume: string): boolean {
   return !declinesToKeep(spec.annotations?.labels) && mountsOf(service, volume).some(isExternal);
 }
 
-function mountsOf({ id, spec }: Declared, volume: string): readonly Mount[] {
-  return (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type, source }) => {
-    const pattern = type === Mount_Type.VOLUME ? volumePattern(source, id, spec?.annotations) : undefined;
-    return pattern !== undefined && slotOfVolume(pattern, volume) !== undefined;
-  });
+function mountsOf(service: Declared, volume: string): readonly Mount[] {
+  return mountsIn(service)(volume);
 }
+
+const mountsIn = cachedForSpec(({ id, spec }) => {
+  const volumes = (containerOfSpec(spec?.task)?.mounts ?? []).filter(({ type }) => type === Mount_Type.VOLUME);
+  return lookUpByVolume(volumes.map((mount) => [volumePattern(mount.source, id, spec?.annotations), mount] as const));
+});

@@ -3,7 +3,7 @@ import { FOLDERS_LABEL } from '../../../specs/labels.js';
 import { earlierNodesOf } from './copy-list.js';
 import { DATA_KIND, dataRecordIn, nodeTrouble } from './data-record.js';
 import { byLastUse } from './data-records.js';
-import { localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
+import { cachedForSpec, localVolumesOf, slotOfVolume, sourcesWith, volumePattern } from './local-volumes.js';
 
 /** How a message describes the volume to which a service changes. */
 const STATES = {
@@ -35,11 +35,13 @@ type Swarm = Pick<StoreSnapshot, 'resources' | 'tasks' | 'nodes'>;
 export function volumeSwitches(current: Service, spec: Service['spec'], swarm: Swarm): readonly VolumeSwitch[] {
   const before = plainMounts(current);
   const after = plainMounts({ id: current.id, spec });
-  const dropped = before.filter((old) => !after.some(({ volume }) => volume === old.volume));
+  const volumesOf = (mounts: readonly PlainMount[]) => new Set(mounts.map(({ volume }) => volume));
+  const [earlier, later] = [volumesOf(before), volumesOf(after)];
+  const dropped = before.find(({ volume }) => !later.has(volume));
+  const byTarget = Map.groupBy(before, ({ target }) => target);
   return after.flatMap(({ volume, target }) => {
-    const isAdded = !before.some((old) => old.volume === volume);
     // The new volume replaces the one at the same path. If the path has changed too, it replaces a dropped volume.
-    const old = before.find((one) => one.target === target) ?? (isAdded ? dropped[0] : undefined);
+    const old = byTarget.get(target)?.[0] ?? (earlier.has(volume) ? undefined : dropped);
     if (old === undefined || old.volume === volume) return [];
     const state = stateOf(volume, current.id, swarm);
     const text = `${nameOf(current)} changes from volume ${old.volume} to ${volume}, ${STATES[state]}`;
@@ -73,16 +75,16 @@ interface PlainMount {
 }
 
 /** The service's mounts of volumes without a driver or driver options. */
-export function plainMounts({ id, spec }: Pick<Service, 'id' | 'spec'>): readonly PlainMount[] {
-  const plain = sourcesWith(spec?.task, 'plain');
+export const plainMounts = cachedForSpec(({ id, spec }): readonly PlainMount[] => {
+  const plain = new Set(sourcesWith(spec?.task, 'plain'));
   return (containerOfSpec(spec?.task)?.mounts ?? [])
-    .filter(({ source }) => plain.includes(source))
+    .filter(({ source }) => plain.has(source))
     .map(({ source, target, readonly }) => ({
       volume: volumePattern(source, id, spec?.annotations) ?? source,
       target,
       isReadOnly: readonly,
     }));
-}
+});
 
 function stateOf(pattern: string, serviceId: string, { resources, tasks, nodes }: Swarm): keyof typeof STATES {
   const matches = (volume: string): boolean => slotOfVolume(pattern, volume) !== undefined;

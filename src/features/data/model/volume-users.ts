@@ -3,31 +3,35 @@ import { isDeclared } from '../../../specs/job-kinds.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isPerSlot, mountsVolume, volumePatterns } from './local-volumes.js';
 
+interface Indexes {
+  readonly byVolume: Map<string, Service[]>;
+  /** The services with a volume for each slot, by the part of the volume's name that comes before the slot. */
+  readonly byStem: Map<string, Service[]>;
+  readonly byName: Map<string, Service>;
+  readonly stacks: Set<string | undefined>;
+}
+
 /** An index of the services that mount each local volume. Build it once to look up many volumes. */
 export class VolumeUsers {
-  readonly #byVolume = new Map<string, Service[]>();
-  /** The services with a volume for each slot, by the part of the volume's name that comes before the slot. */
-  readonly #byStem = new Map<string, Service[]>();
-  readonly #byName = new Map<string, Service>();
-  readonly #stacks = new Set<string | undefined>();
+  #known: Indexes | undefined;
 
-  constructor(services: readonly Service[]) {
-    for (const service of services) {
-      this.#byName.set(nameOf(service), service);
-      if (isDeclared(service)) this.#stacks.add(stackOf(service.spec));
-      for (const pattern of volumePatterns(service)) {
-        if (isPerSlot(pattern)) add(this.#byStem, pattern.slice(0, pattern.indexOf('{{')), service);
-        else add(this.#byVolume, pattern, service);
-      }
-    }
+  /** @param onlyVolume the one volume that will be looked up, if that is known. */
+  constructor(
+    private readonly services: readonly Service[],
+    private readonly onlyVolume?: string,
+  ) {}
+
+  /** Built at the first question, because many callers have none. */
+  get #indexes(): Indexes {
+    return (this.#known ??= indexesOf(this.services, this.onlyVolume));
   }
 
   /** The services that mount the volume. */
   of(volume: string): readonly Service[] {
     const ofSlots = [...volume.matchAll(/[1-9]/g)]
-      .flatMap(({ index }) => this.#byStem.get(volume.slice(0, index)) ?? [])
+      .flatMap(({ index }) => this.#indexes.byStem.get(volume.slice(0, index)) ?? [])
       .filter((service) => mountsVolume(service, volume));
-    return [...new Set([...(this.#byVolume.get(volume) ?? []), ...ofSlots])];
+    return [...new Set([...(this.#indexes.byVolume.get(volume) ?? []), ...ofSlots])];
   }
 
   /** The services that mount the volume, except runs of cron jobs and one-off commands. */
@@ -37,11 +41,11 @@ export class VolumeUsers {
 
   /** Finds a service by name, even one without volumes. */
   named(name: string): Service | undefined {
-    return this.#byName.get(name);
+    return this.#indexes.byName.get(name);
   }
 
   hasStack(stack: string): boolean {
-    return this.#stacks.has(stack);
+    return this.#indexes.stacks.has(stack);
   }
 }
 
@@ -55,8 +59,22 @@ export function volumeUsers(tx: ReadTransaction): VolumeUsers {
  * this volume, and whether `stack` exists. It reads all services only if `stack` no longer mounts the volume.
  */
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
-  const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))));
+  const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))), volume);
   return stack === '' || users.hasStack(stack) ? users : volumeUsers(tx);
+}
+
+function indexesOf(services: readonly Service[], onlyVolume: string | undefined): Indexes {
+  const indexes: Indexes = { byVolume: new Map(), byStem: new Map(), byName: new Map(), stacks: new Set() };
+  for (const service of services) {
+    indexes.byName.set(nameOf(service), service);
+    if (isDeclared(service)) indexes.stacks.add(stackOf(service.spec));
+    const asked = onlyVolume === undefined ? undefined : [onlyVolume].filter((one) => mountsVolume(service, one));
+    for (const pattern of asked ?? volumePatterns(service)) {
+      if (isPerSlot(pattern)) add(indexes.byStem, pattern.slice(0, pattern.indexOf('{{')), service);
+      else add(indexes.byVolume, pattern, service);
+    }
+  }
+  return indexes;
 }
 
 function add(lists: Map<string, Service[]>, key: string, service: Service): void {

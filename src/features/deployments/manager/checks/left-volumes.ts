@@ -21,6 +21,7 @@ import {
   declaresMountAt,
   keepsImageVolumes,
   localVolumesOf,
+  mountsVolume,
   outdatedFolder,
   plainMounts,
   slotOfVolume,
@@ -64,7 +65,7 @@ function isReplaced({ tx, facts }: Change, { old, next }: Succession, volume: st
   const owner = dataRecord(tx, volume)?.stack ?? '';
   // The service was only a guest on the volume of another stack.
   if (owner !== '' && owner !== stackOf(old.spec)) return false;
-  if (old.id !== next.id || new VolumeUsers([next]).of(volume).length > 0) return false;
+  if (old.id !== next.id || mountsVolume(next, volume)) return false;
   return volumeSwitches(old, next.spec, facts).some(({ oldVolume }) => slotOfVolume(oldVolume, volume) !== undefined);
 }
 
