@@ -34,6 +34,8 @@ fi
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
 # A small young generation: a quarter less memory with 10,000 tasks, and no slower.
 heap=--max-semi-space-size=8
+# Most commands then end before their first garbage collection.
+if [ "$name" = swarmctl ]; then heap='--min-semi-space-size=16 --max-semi-space-size=16'; fi
 case ${NODE_OPTIONS-} in *--max-semi-space-size*) heap= ;; esac
 # Only for the daemon, because these flags make a start 35 ms longer.
 if [ "$name" = swarmd ]; then
