@@ -32,6 +32,7 @@ export * from './labels.js';
 export * from './mesh-warning.js';
 export * from './messages.js';
 export * from './network-kind.js';
+export * from './port-ranges.js';
 export * from './stock-leader.js';
 export * from './node-state.js';
 export * from './on-latest.js';

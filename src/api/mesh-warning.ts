@@ -1,5 +1,6 @@
 import { PortConfig_PublishMode, type Node, type ServiceSpec } from './messages.js';
 import { isInMesh } from './network-kind.js';
+import { portRanges } from './port-ranges.js';
 
 /**
  * A warning about ports published in ingress mode if there is no routing mesh, because all nodes run tasks as processes.
@@ -14,7 +15,9 @@ export function withoutMesh(
     ({ publishMode }) => publishMode === PortConfig_PublishMode.INGRESS,
   );
   if (ports.length === 0 || nodes.length === 0 || nodes.some(isInMesh)) return undefined;
-  const named = ports.map(({ targetPort, publishedPort }) => `${publishedPort || 'any'}:${targetPort}`).join(', ');
+  const named = portRanges(ports)
+    .map(({ published, target }) => `${published}:${target}`)
+    .join(', ');
   return (
     `published ports ${named} are served only by nodes that run a task, as all nodes of this swarm run tasks as ` +
     `processes (--executor process). For several tasks on one node use ${hostMode} and have them listen on $PORT; ` +

@@ -3,6 +3,7 @@ import {
   nodeName,
   PortConfig_Protocol,
   PortConfig_PublishMode,
+  portRanges,
   type PortConfig,
   type Service,
 } from '../../../api/index.js';
@@ -12,7 +13,7 @@ import { privatePortsOf } from '../../../features/ports/model/index.js';
 import { isLive } from '../../../specs/replicas.js';
 
 /**
- * One line for each published port. A port in host mode or on one address answers only where its tasks run, so its line
+ * One line for each published port or range. A port in host mode or on one address answers only where its tasks run, so its line
  * names those nodes.
  */
 export async function portLines(connection: Connection, services: readonly Service[]): Promise<readonly string[]> {
@@ -23,11 +24,11 @@ export async function portLines(connection: Connection, services: readonly Servi
       ...privatePortsOf(service.spec?.task).map((port) => ({ ...port, publishMode: PortConfig_PublishMode.HOST })),
     ].filter(({ publishedPort }) => publishedPort !== 0);
     const nodes = ports.some(isOnHost) ? await withRetries(connection, () => nodesOf(connection, service)) : [];
-    for (const port of ports) {
+    for (const { first: port, ...range } of portRanges(ports)) {
       const host = port.address.includes(':') ? `[${port.address}]` : port.address;
-      const published = `${host && `${host}:`}${port.publishedPort}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
+      const published = `${host && `${host}:`}${range.published}/${PortConfig_Protocol[port.protocol].toLowerCase()}`;
       const where = isOnHost(port) ? ` (on ${listOf(nodes) || 'no node'})` : '';
-      lines.push(`  port ${published} -> ${nameOf(service)}:${port.targetPort}${where}`);
+      lines.push(`  port ${published} -> ${nameOf(service)}:${range.target}${where}`);
     }
   }
   return lines.sort();
