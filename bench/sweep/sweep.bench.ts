@@ -18,19 +18,21 @@ const ALWAYS_LISTED = ['the load is built', 'an idle minute', NEW_SERVICES];
 /** Tries every use on every load, at the usual size and at ten times that. It prints its own table. */
 export async function run(): Promise<readonly Row[]> {
   const parts = process.env['BENCH_PARTS']?.split(',') ?? [''];
-  const lines = [
-    ['load', 'use', 'usual', 'ten times', 'ratio', 'longest stall'],
-    ['---', '---', '---:', '---:', '---:', '---:'],
-  ];
+  print(['load', 'use', 'usual', 'ten times', 'ratio', 'longest stall']);
+  print(['---', '---', '---:', '---:', '---:', '---:']);
   for (const [name, load] of Object.entries(LOADS).filter(([one]) => parts.some((part) => one.includes(part)))) {
     const size = IS_QUICK ? load.usualSize / GROWTH : load.usualSize;
     const usual = await sweep(load, size, { processorMs });
     const large = await sweep(load, GROWTH * size, { processorMs });
     const title = `${figure(size)} and ${figure(GROWTH * size)} ${name}: ${large.size} uses`;
-    lines.push(...worstOf(usual, large).map((cells, at) => [at === 0 ? title : '', ...cells]));
+    for (const [at, cells] of worstOf(usual, large).entries()) print([at === 0 ? title : '', ...cells]);
   }
-  process.stdout.write(`${lines.map((cells) => `| ${cells.join(' | ')} |\n`).join('')}\n`);
   return [];
+}
+
+/** A load may take minutes, so its rows appear at once. */
+function print(cells: readonly string[]): void {
+  process.stdout.write(`| ${cells.join(' | ')} |\n`);
 }
 
 function worstOf(usual: ReadonlyMap<string, Outcome>, large: ReadonlyMap<string, Outcome>): readonly string[][] {
