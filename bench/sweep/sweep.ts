@@ -1,5 +1,5 @@
 import { NAMESPACE_LABEL } from '../../src/api/index.js';
-import { canceled } from '../../src/base/index.js';
+import { canceled, Code, isSwarmError } from '../../src/base/index.js';
 import { by } from '../../src/store/index.js';
 import { callUses } from './calls.js';
 import { commandUses, swarmctl } from './commands.js';
@@ -122,7 +122,12 @@ async function attempt({ effect, run }: Use, target: Target): Promise<string | u
     interruption.abort(canceled('the use'));
     swarm.needsRealTime = true;
   });
-  const refusal = await run(target, interruption.signal).finally(() => timer.cancel());
+  const refusal = await run(target, interruption.signal)
+    .catch((error: unknown) => {
+      if (isSwarmError(error, Code.FAILED_PRECONDITION)) return error.message;
+      throw error;
+    })
+    .finally(() => timer.cancel());
   await swarm.pass(effect === 'reads' ? 0 : EFFECTS_MS);
   return refusal;
 }
