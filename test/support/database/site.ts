@@ -5,6 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { Operator, type Finding } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
+import { acceptingLosses } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { readFindings } from '../../../src/features/findings/manager/index.js';
 import { SystemClock } from '../../../src/platform/clock.js';
 import { dialControlSocket } from '../../../src/platform/rpc/index.js';
@@ -100,23 +101,28 @@ export class Site implements Stage {
       DOCKER_HOST: `unix://${socketPath}`,
       SWARM_SOCKET: controlSocket,
     };
-    const program = new Program({ name: args.join(' '), command: SWARMCTL, args, env });
-    program.start();
-    this.#commands.add(program);
+    let program: Program;
+    let isOver = false;
+    const attempt = async (own: readonly string[]): Promise<Outcome> => {
+      program = new Program({ name: own.join(' '), command: SWARMCTL, args: own, env });
+      program.start();
+      this.#commands.add(program);
+      const code = await program.end(COMMAND_MS);
+      // The last output may arrive after the end.
+      await delay(50);
+      return { code, text: program.output };
+    };
+    const ended = acceptingLosses(args, attempt, ({ code, text }) => (code === 0 ? undefined : text));
+    void Promise.allSettled([ended]).then(() => (isOver = true));
     return {
       get text() {
         return program.output;
       },
       get isOver() {
-        return !program.isRunning;
+        return isOver;
       },
       interrupt: (isKilled) => (isKilled ? program.kill() : program.stop('SIGINT')),
-      end: async () => {
-        const code = await program.end(COMMAND_MS);
-        // The last output may arrive after the end.
-        await delay(50);
-        return { code, text: program.output };
-      },
+      end: () => ended,
     };
   }
 
