@@ -9,6 +9,7 @@ import { words } from '../../support/engines/docker-cli.js';
 import { importDatabase, importRecipe } from '../../support/images/database-images.js';
 import { MACHINES } from '../../support/installation/machines.js';
 import { useLab } from '../../support/lab/lab.js';
+import { waitFor } from '../../support/lab/wait.js';
 import { startReceiver } from '../../support/monitoring/receiver.js';
 import { serveDashboard } from '../../support/monitoring/served-dashboard.js';
 import { BROWSER, requires } from '../../support/runner/requirements.js';
@@ -16,7 +17,10 @@ import { BROWSER, requires } from '../../support/runner/requirements.js';
 /** How often the server with the data loses its power. Each time takes about three minutes. */
 const FAILOVERS = Number(process.env['FAILOVERS'] ?? 2);
 
-const LONG = { timeout: 600_000 };
+/** On a busy machine pauses are longer, and their budget then delays the next round by minutes. */
+const ROUNDS_MS = 660_000;
+
+const LONG = { timeout: ROUNDS_MS + 300_000 };
 
 type Database = (typeof DATABASES)[number];
 
@@ -59,14 +63,13 @@ requires({ ...MACHINES, newestClients: true, postgres: true, dumps: true, sqlite
 
     async function untilRounds(count: number): Promise<void> {
       const times = new Set<string>();
-      for (let seen = 1; seen <= count; seen++) {
-        await site.until(`round ${seen}`, async () => {
-          await site.pass(5_000);
-          const [at, ...others] = new Set((await volumes()).map(({ standby }) => standby.at));
-          if (at !== undefined && others.length === 0) times.add(at);
-          return times.size >= seen;
-        });
-      }
+      const hasAll = async (): Promise<boolean> => {
+        await site.pass(5_000);
+        const [at, ...others] = new Set((await volumes()).map(({ standby }) => standby.at));
+        if (at !== undefined && others.length === 0) times.add(at);
+        return times.size >= count;
+      };
+      await waitFor(`${count} rounds`, hasAll, { timeoutMs: ROUNDS_MS });
     }
 
     /** The database passes its own check, its accounts add up, and each row has its upload. */
