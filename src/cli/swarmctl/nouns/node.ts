@@ -13,9 +13,9 @@ import {
   shownNodeName,
   type NodeSpec,
 } from '../../../api/index.js';
-import { compareTexts, pollUntil } from '../../../base/index.js';
+import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
 import { listCopies } from '../../../features/data/client/copies.js';
-import { removalAdvice, type NodeAdvice } from '../../../features/data/client/node-advice.js';
+import { refusedRemovalAdvice, removalAdvice, type NodeAdvice } from '../../../features/data/client/node-advice.js';
 import { memberAdviceFor, volumesOn } from '../../../features/data/client/node-volumes.js';
 import { activatedNode } from '../../../features/rebalance/model/index.js';
 import { forEach } from '../each.js';
@@ -142,7 +142,13 @@ async function remove(session: Session, given: string, flags: RemoveFlags): Prom
   );
   await session.report.warnOfLosses(shown);
   const lose = await nameLosses(session, losses, flags);
-  await session.control.removeNode({ nodeId: node.id, force, lose }, session.call);
+  try {
+    await session.control.removeNode({ nodeId: node.id, force, lose }, session.call);
+  } catch (error) {
+    if (isSwarmError(error, Code.FAILED_PRECONDITION))
+      await advise(session, refusedRemovalAdvice(volumes, await memberAdviceFor(session, volumes)));
+    throw error;
+  }
   await session.print(given);
   await advise(session, removalAdvice(volumes, await memberAdviceFor(session, volumes)));
 }

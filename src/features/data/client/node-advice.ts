@@ -26,6 +26,12 @@ export function drainAdvice(volumes: NodeVolumes, members: MemberAdvice | undefi
   return { lines, remedies: recorded.length > 0 ? remedies : [] };
 }
 
+/** The steps that replace the node's members of replicated groups, because its removal is only one of them. */
+export function refusedRemovalAdvice({ node }: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
+  if (members === undefined) return { lines: [], remedies: [] };
+  return { lines: [`${shownNodeName(node)} has members of a replicated group`], remedies: remediesOf(members) };
+}
+
 /** What the removal of a node has meant for its volumes, and how to get the files back. */
 export function removalAdvice(volumes: NodeVolumes, members: MemberAdvice | undefined): NodeAdvice {
   const { node, recorded } = volumes;
