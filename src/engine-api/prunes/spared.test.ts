@@ -54,6 +54,7 @@ const VOLUMES: Readonly<Record<string, readonly [Stamp | undefined, object?]>> =
   'left-for-moving': [MOVED, { nodeId: 'there', movingTo: 'down' }],
   'own.swarmkit-old-20260101-000000': [NONE],
   'own.swarmkit-restore-1': [NONE],
+  'other.swarmkit-standby': [NONE],
   arriving: [NONE],
   'arriving.swarmkit-incomplete': [NONE],
   coming: [NONE, { nodeId: 'there', movingTo: 'here' }],

@@ -2,7 +2,7 @@ import type { Stamp } from '../../agent/index.js';
 import { create, ListSparedRequestSchema, type ListSparedResponse } from '../../api/index.js';
 import { errorText, within, type Clock, type Logger } from '../../base/index.js';
 import { otherWritesTo } from '../../features/data/agent/other-writes.js';
-import { dataRecord, isAsideName, isScratchName } from '../../features/data/model/index.js';
+import { dataRecord, isAsideName, isScratchName, isStandbyName } from '../../features/data/model/index.js';
 import type { LocalNode } from '../cluster/index.js';
 
 /** Time for the leader's answer. It covers an election. */
@@ -33,7 +33,8 @@ export async function sparedAmong(
   const answer = await askLeader(present, deps, signal);
   const moving = present.volumes.filter((name) => OF_A_MOVE.test(name));
   const volumes = new Set(moving.flatMap((name) => [name, name.replace(OF_A_MOVE, '')]));
-  for (const name of present.volumes) if (isScratchName(name) || isAsideName(name)) volumes.add(name);
+  for (const name of present.volumes)
+    if (isScratchName(name) || isAsideName(name) || isStandbyName(name)) volumes.add(name);
   for (const name of answer?.volumes ?? present.volumes) {
     const { stamp } = await deps.volumes.stamps.read(name, signal);
     const isLeftOver = isGivenUp(stamp) && answer?.volumesElsewhere.includes(name) === true;
