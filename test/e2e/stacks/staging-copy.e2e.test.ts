@@ -37,7 +37,7 @@ services:
     volumes: [cache:/cache]
     deploy: { mode: global, update_config: { monitor: 200ms } }
 volumes:
-  data: {}
+  data: { labels: { com.swarmkit.standby: 'off' } }
   cache: {}
   shared: {}
   outside: { external: true, name: staging_outside }
