@@ -103,15 +103,18 @@ requires({ ...MACHINES, newestClients: true, compose5: true, https: true })('ser
       );
       await shows(ours, 'two');
 
+      const expectNoOwnNetwork = async (host: OurMachine): Promise<void> => {
+        const ids = words(await containers(host, 'client', '--all'));
+        const modes = await host.engine.ok(['inspect', '--format', '{{.HostConfig.NetworkMode}}', ...ids]);
+        expect(modes).toMatch(/^((container:\w+|none)\n?)+$/);
+      };
+      await expectNoOwnNetwork(here);
+
       await swarmctl(m1.swarmd, words(`data move ${name}_state --to ${there.hostname}`));
       await shows(ours, 'two');
       expect([await nodeOf(ours, 'vpn'), await nodeOf(ours, 'client')]).toEqual([there.hostname, there.hostname]);
       expect(await (await inside(there, `${name}_client`)).output('cat /state/runs | xargs')).toBe('run run run run');
-      for (const host of [here, there]) {
-        const ids = words(await containers(host, 'client', '--all'));
-        const modes = await host.engine.ok(['inspect', '--format', '{{.HostConfig.NetworkMode}}', ...ids]);
-        expect(modes).toMatch(/^((container:\w+|none)\n?)+$/);
-      }
+      await expectNoOwnNetwork(there);
       expect(await m1.docker.ok(words(`service ps ${name}_client`))).not.toMatch(/Failed|Rejected/);
     });
   });
