@@ -49,13 +49,14 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   if (volumes.length === 0) await report.note(`stack ${stack} has no volumes`);
   for (const warning of warnings) report.warn(warning);
   const chosen = volumes.filter(({ keepReason }) => keepReason === '');
+  const listedAsKept = volumes.filter(({ keepReason }) => keepReason !== '');
   const losses = chosen.flatMap((one) => one.losses);
   await report.warnOfLosses(losses);
   const staying = new Set(volumes.map(nameOf)).difference(new Set(chosen.map(nameOf)));
   await report.warnOfLosses(await lossesForCompose(session, stack, [...staying]));
   // A volume that stays may need its password.
   const { variables = [] } = (await askForVariables(session, stack)) ?? {};
-  let keepsData = chosen.length < volumes.length;
+  let keepsData = listedAsKept.length > 0;
   if (variables.length > 0) await report.note(`${keepsData ? 'keep' : 'delete'} the stored variables of ${stack}`);
   const deleted = chosen.length === 0 ? 'its logs' : `its logs and ${counted(chosen.length, 'volume')}`;
   if (!isConfirmed) await confirm(session, `Remove stack ${stack}, and permanently delete ${deleted}?`);
@@ -65,7 +66,8 @@ export async function removeWithVolumes(session: Session, stack: string, isConfi
   const failures: string[] = [];
   for (const one of chosen) {
     try {
-      const { kept } = await data.removeStackData({ stack, volume: nameOf(one), nodeIds: one.nodeIds }, stream);
+      const request = { stack, volume: nameOf(one), nodeIds: one.nodeIds, kept: listedAsKept };
+      const { kept } = await data.removeStackData(request, stream);
       // Somebody may have written to an old copy since the listing.
       const spared = kept.filter(
         (copy) => nameOf(copy) === nameOf(one) && copy.nodeIds.every((id) => one.nodeIds.includes(id)),

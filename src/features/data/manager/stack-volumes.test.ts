@@ -15,8 +15,8 @@ async function begin() {
   nodes.put('w2', 'pg', OWN);
   nodes.put('w1', 'pg', OWN);
   await nodes.record({ stack: 'app' });
-  const remove = (stack = 'app') => {
-    const request = create(RemoveStackDataRequestSchema, { stack, volume: 'pg', nodeIds: ['w2', 'w1'] });
+  const remove = (stack = 'app', listing = {}) => {
+    const request = create(RemoveStackDataRequestSchema, { stack, volume: 'pg', nodeIds: ['w2', 'w1'], ...listing });
     return removeStackVolume(request, nodes.deps, NEVER);
   };
   const recorded = () => nodes.store.view(dataRecords).map(({ volume }) => volume);
@@ -67,6 +67,15 @@ it.each<[string, (nodes: FakeNodes) => unknown]>([
   prepare(nodes);
   await expect(remove()).rejects.toThrow(reason);
   expect([nodes.volumes, recorded()]).toEqual([['pg on w2', 'pg on w1'], ['pg']]);
+});
+
+it.each([
+  ['has left out', { nodeIds: ['w1'] }],
+  ['has shown as kept', { kept: [{ volume: { name: 'pg' }, nodeIds: ['w2'] }] }],
+])('keeps the current files and their record if the listing %s their copy', async (_, listing) => {
+  const { nodes, remove, recorded } = await begin();
+  await remove('app', listing);
+  expect([nodes.volumes, recorded()]).toEqual([['pg on w2'], ['pg']]);
 });
 
 it('deletes nothing for a stack without a name', async () => {

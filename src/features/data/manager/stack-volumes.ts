@@ -101,7 +101,7 @@ export async function listStackVolumes(stack: string, deps: DataDeps, signal: Ab
  * and the record are deleted last, so that after a failure another call still finds the remaining copies.
  */
 export async function removeStackVolume(
-  { stack, volume, nodeIds }: RemoveStackDataRequest,
+  { stack, volume, nodeIds, kept }: RemoveStackDataRequest,
   deps: DataDeps,
   signal: AbortSignal,
 ): Promise<{ kept: StackVolume[] }> {
@@ -122,14 +122,11 @@ export async function removeStackVolume(
   if (home?.keepReason) throw refusal(home.keepReason);
   // Leftovers are deleted first, then the copies on other nodes, and the current files last.
   const deletionRank = (copy: JudgedCopy): number => Number(copy.name === volume) + Number(copy === home);
-  // An outdated copy stays if the listing has told the user so, even if its node can now tell that it is unchanged.
-  const wasListedAsKept = (copy: JudgedCopy): boolean =>
-    record !== undefined &&
-    copy.name === volume &&
-    copy !== home &&
-    nodeIds.length > 0 &&
-    !nodeIds.includes(copy.nodeId);
-  const deletable = copies.filter((copy) => copy.keepReason === '' && !wasListedAsKept(copy));
+  // The user has agreed to the listing. A verdict can change after it, as when a spread volume gets its record back.
+  const wasListed = ({ name, nodeId }: JudgedCopy): boolean =>
+    (name !== volume || nodeIds.length === 0 || nodeIds.includes(nodeId)) &&
+    !kept.some((one) => one.volume?.name === name && one.nodeIds.includes(nodeId));
+  const deletable = copies.filter((copy) => copy.keepReason === '' && wasListed(copy));
   for (const { name, nodeId } of deletable.toSorted((a, b) => deletionRank(a) - deletionRank(b))) {
     store.view(check);
     await new RemoteVolume(name, nodeId, deps, signal).ask({ case: 'remove', value: true });
@@ -137,6 +134,7 @@ export async function removeStackVolume(
   }
   await store.update((tx) => {
     check(tx);
+    if (home !== undefined && !deletable.includes(home)) return;
     if (dataRecord(tx, volume) !== undefined) removeResource(tx, dataResourceName(volume));
     deps.adopted?.forget(tx, deps.random, stack, volume);
   });
