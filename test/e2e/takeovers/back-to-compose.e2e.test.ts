@@ -116,7 +116,9 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
       await run('swarmctl task exec blog_app.1 sh -c', append(node));
     }
     expect(await run('swarmctl stack rm blog')).toContain(`${cwd}/uploads on m1 is outdated`);
-    await run('docker compose -p blog up -d');
+    expect((await attempt('docker compose -p blog up -d')).text).toContain(`${cwd}/uploads are outdated`);
+    // The engine's own socket refuses nothing.
+    await m1.engine.ok(words('start blog-app-1'));
     expect((await attempt('swarmctl stack rm blog --to-compose --yes')).text).toContain('Compose already runs');
     await run('docker compose -p blog stop');
 
@@ -150,7 +152,8 @@ requires({ ...MACHINES, newestClients: true, newestEngine: true, compose5: true 
     await waitFor('the finding', isReported, { timeoutMs: 90_000 });
     await m1.engine.ok(words('rm --force stale'));
 
-    await run('docker compose up -d');
+    expect((await attempt('docker compose up -d')).text).toContain('are outdated, because they have moved to w1');
+    await m1.engine.ok(words('start shop-my.app-1'));
     await inCompose(append('newer'));
     await run('docker compose down');
     expect(await run('swarmctl data prune --node m1 --yes')).toContain('keep shop_rows on m1: something outside');

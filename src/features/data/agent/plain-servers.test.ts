@@ -90,7 +90,17 @@ it('finds a server that was started from a shell', async () => {
 const SHARED = container('/srv/pg');
 SHARED.spec.labels['com.swarmkit.data.shared'] = 'true';
 
+function ofCompose(volumes: string, isOneOff = 'False'): NodeContainer {
+  const web = container(volumes, 'web');
+  web.spec.labels['com.docker.compose.oneoff'] = isOneOff;
+  return web;
+}
+
 it.each([
+  ['a service of Compose', ofCompose('/srv/pg/uploads:/uploads'), 'w2'],
+  ['a service of Compose on a current volume', ofCompose('/srv/own:/uploads'), undefined],
+  ['a service of Compose that mounts the whole host', ofCompose('/:/host'), undefined],
+  ['docker compose run', ofCompose('/srv/pg:/uploads', 'True'), undefined],
   ['a server', container('/srv/pg'), 'w2'],
   ['a server that mounts the parent directory', container('/srv:/x', '', '/x/pg'), 'w2'],
   ['a server on a folder whose data have moved away and back', container('/srv/back'), 'volume back'],

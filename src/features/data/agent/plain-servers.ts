@@ -25,6 +25,9 @@ import {
   type WrittenMount,
 } from '../model/index.js';
 
+/** Compose sets it to `False` on the containers of services, and to `True` on those of `docker compose run`. */
+const ONE_OFF_LABEL = 'com.docker.compose.oneoff';
+
 type Files = WrittenMount & { readonly path: string };
 
 type OutdatedCopy = Pick<PlainServer, 'source' | 'isVolume' | 'movedTo'>;
@@ -69,29 +72,29 @@ export class PlainServerSearch {
     return found;
   }
 
-  /** Describes the conflict if this container runs a database server on an outdated copy, or would if it started. */
+  /**
+   * Describes the conflict if this container serves an outdated copy, or would if it started. A database server does so,
+   * and any service of Compose that writes to the copy. Other containers may have come to fetch its files.
+   */
   async onOutdatedCopy(name: string, volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer | undefined> {
     const plain = await this.#inspect(name);
     if (plain === undefined || plain.service !== undefined || sharesData(plain.spec)) return undefined;
     const database = servedBy(plain) ?? likelyServedBy(plain);
-    if (database === undefined) return undefined;
-    const served = await this.#filesOf(plain, database);
+    const served = database === undefined ? [] : await this.#filesOf(plain, database);
+    const written = plain.spec.labels[ONE_OFF_LABEL] === 'False' ? writtenMounts(plain.spec) : [];
+    if (served.length + written.length === 0) return undefined;
+    const writtenPaths = await Promise.all(written.map(({ source }) => this.#pathOf(source)));
     this.#outdated ??= (await volumes.list(this.signal)).flatMap(outdatedCopiesIn);
-    for (const { source, isVolume, movedTo } of this.#outdated) {
-      const root = await this.#pathOf(source);
-      if (served.some(({ path }) => areNested(path, root)))
-        return create(PlainServerSchema, {
-          container: plain.name,
-          source,
-          isVolume,
-          database: database.name,
-          movedTo,
-        });
+    for (const copy of this.#outdated) {
+      const root = await this.#pathOf(copy.source);
+      const isServed = database !== undefined && served.some(({ path }) => areNested(path, root));
+      if (isServed || writtenPaths.some((path) => isIn(path, root)))
+        return create(PlainServerSchema, { ...copy, container: plain.name, database: isServed ? database.name : '' });
     }
     return undefined;
   }
 
-  /** The running plain containers that run a database server on an outdated copy. */
+  /** The running plain containers that serve an outdated copy. */
   async runningOnOutdatedCopies(volumes: Pick<LocalVolumes, 'list'>): Promise<PlainServer[]> {
     const found: PlainServer[] = [];
     for (const { name, service } of await this.containers.writing(this.signal, { mayLag: true })) {
@@ -226,6 +229,9 @@ function rivalryWith(plain: NodeContainer, holder: NodeContainer, database: Data
 }
 
 function areNested(one: string, other: string): boolean {
-  const isIn = (inner: string, outer: string): boolean => outer === '/' || `${inner}/`.startsWith(`${outer}/`);
   return isIn(one, other) || isIn(other, one);
+}
+
+function isIn(inner: string, outer: string): boolean {
+  return outer === '/' || `${inner}/`.startsWith(`${outer}/`);
 }

@@ -99,5 +99,6 @@ function outdatedCopyFinding(tx: ReadTransaction, nodeId: string, server: PlainS
 
 function isWellFormed({ container, service, stack, source, database, movedTo }: PlainServer): boolean {
   const isShort = (container + service + stack + source + movedTo).length <= TEXT_LENGTH_MAX;
-  return isShort && CONTAINER_NAME.test(container) && databaseNamed(database) !== undefined;
+  const isKnown = database === '' ? movedTo !== '' : databaseNamed(database) !== undefined;
+  return isShort && CONTAINER_NAME.test(container) && isKnown;
 }

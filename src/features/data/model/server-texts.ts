@@ -12,7 +12,7 @@ export function filesText({
   source,
   isVolume,
 }: Pick<ServerWait, 'database' | 'source' | 'isVolume'>): string {
-  return `the ${database} files in ${isVolume ? 'volume' : 'directory'} ${source}`;
+  return `the ${database && `${database} `}files in ${isVolume ? 'volume' : 'directory'} ${source}`;
 }
 
 /** The status message of a task that waits until another database server has stopped using its files. */
