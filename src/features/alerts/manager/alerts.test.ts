@@ -47,6 +47,12 @@ describe('when alerts are sent', () => {
     expect(world.receivers.posts).toEqual([]);
   });
 
+  it('for a missing backup, although that is a note', async () => {
+    const world = await withTarget();
+    const note = problem('pg', { severity: 'note', code: 'database-without-backup' });
+    expect(await world.pass(600, [note])).toEqual(['firing pg']);
+  });
+
   it('together for problems that are seconds apart', async () => {
     const world = await withTarget();
     await world.pass(5, [WEB]);

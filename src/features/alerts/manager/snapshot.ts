@@ -16,7 +16,9 @@ export function snapshotOf(
   at: Instant,
   isPreview: IsPreview,
 ): FindingsSnapshot {
-  const problems = findings.filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
+  const problems = findings
+    .map(asAlerted)
+    .filter(({ id, severity }) => severity !== 'note' && id !== failureId(target));
   const isSevere = ({ severity }: Finding): boolean => severity === 'critical' || target.minSeverity !== 'critical';
   return {
     wanted: problems.filter((finding) => isSevere(finding) && !isExempt(tx, finding, isPreview)),
@@ -24,6 +26,12 @@ export function snapshotOf(
     isMuted: mutedUntilMs(tx, at.nowMs) !== undefined,
     at,
   };
+}
+
+/** A missing backup is only a note, so that the doctor's exit code stays 0. But nobody may learn of it by a loss. */
+function asAlerted(finding: Finding): Finding {
+  const lacksBackup = finding.code === 'database-without-backup' || finding.code === 'uploads-without-backup';
+  return lacksBackup ? { ...finding, severity: 'warning' } : finding;
 }
 
 function isExempt(tx: ReadTransaction, { serviceId = '', stack }: Finding, isPreview: IsPreview): boolean {

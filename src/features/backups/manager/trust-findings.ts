@@ -12,6 +12,7 @@ import {
 import { argv, remedy } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { isHeld } from '../../automation/model/index.js';
+import { usableStandby } from '../../data/model/index.js';
 import { allTests, BACKUP_TEST_LABEL, lastFailure, swarmRepositorySettings, testsOf } from '../model/index.js';
 import { attemptsOf, lastAttemptMs, STATE_SUBJECT } from './attempts.js';
 import { isOnStockNode } from './default-jobs.js';
@@ -175,7 +176,10 @@ function unprotectedFindings(tx: ReadTransaction, nowMs: number): readonly Findi
       severity: 'note',
       subject: record.volume,
       ...unprotected(record),
-      why: 'no job backs up that volume, so its data would be lost with its node',
+      why:
+        usableStandby(record) === undefined
+          ? 'no job backs up that volume, so its data would be lost with its node'
+          : 'no job backs up that volume, and its standby copy repeats every deletion',
       ...fix,
       sinceMs: nowMs,
       // Only a finding with an event can be dismissed, and a new event brings it back. This one never changes, so the
