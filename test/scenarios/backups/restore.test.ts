@@ -129,6 +129,7 @@ describe('a restore on the node of the volume', () => {
     swarm.snapshots = [{ id: 'cc', key: 'cache', host: 'live@other' }];
     const { err } = await swarm.succeed('data restore --stack shop --from live --yes');
     expect([swarm.found('shop_cache'), err]).toEqual([filesOf('cc'), expect.stringContaining('old_cache stays')]);
+    expect(err.replaceAll(/\s+/g, ' ')).toContain('has the current files, and will be set aside');
   });
 });
 

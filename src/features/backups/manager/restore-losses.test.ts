@@ -7,6 +7,7 @@ import {
   DataLoss_Fate,
   RestoredVolumeSchema,
   RestoreMode,
+  RestoreRequestSchema,
 } from '../../../api/index.js';
 import { SimClock } from '../../../sim/index.js';
 import { MemoryStore } from '../../../store/index.js';
@@ -21,5 +22,6 @@ it.each([
   const copies = [create(DataCopySchema, { ...directory, isOutdated })];
   const volumes = [create(RestoredVolumeSchema, { place })];
   const store = new MemoryStore({}, { clock: new SimClock() });
-  expect(store.view((tx) => lossesOfRestore(tx, RestoreMode.REPLACE, volumes, copies))).toMatchObject(losses);
+  const request = create(RestoreRequestSchema, { mode: RestoreMode.REPLACE });
+  expect(store.view((tx) => lossesOfRestore(tx, request, volumes, copies))).toMatchObject(losses);
 });

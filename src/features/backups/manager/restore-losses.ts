@@ -8,6 +8,7 @@ import {
   type DataCopy,
   type DataLoss,
   type RestoredVolume,
+  type RestoreRequest,
 } from '../../../api/index.js';
 import { argv, commandLine } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
@@ -23,10 +24,15 @@ import {
 import { placeOf } from './restore-records.js';
 
 /** The time of the snapshot or the standby copy that the volume gets. Undefined if it gets neither. */
-export function backupMsOf({ snapshot, standbyAt }: RestoredVolume): number | undefined {
+function backupMsOf({ snapshot, standbyAt }: RestoredVolume): number | undefined {
   if (standbyAt !== undefined) return msFromTimestamp(standbyAt);
   const ms = Date.parse(snapshot?.time ?? '');
   return Number.isNaN(ms) ? undefined : ms;
+}
+
+/** The time to which the volume goes back. Undefined if it gets the files of another stack, which are not its past. */
+export function stepBackMs(request: RestoreRequest | undefined, restored: RestoredVolume): number | undefined {
+  return request?.from === undefined ? backupMsOf(restored) : undefined;
 }
 
 /** Notes whether the volume's node still has it, and whether that node has joined again as the new one. */
@@ -49,7 +55,7 @@ export function withTimeOfReplacement(restored: RestoredVolume, copies: readonly
 /** What a restore or its undoing takes away from the tasks, and what else it sets aside on the volumes' new nodes. */
 export function lossesOfRestore(
   tx: ReadTransaction,
-  mode: RestoreMode,
+  request: RestoreRequest,
   volumes: readonly RestoredVolume[],
   copies: readonly DataCopy[],
 ): DataLoss[] {
@@ -62,7 +68,7 @@ export function lossesOfRestore(
       );
       return [
         ...currentCopies(volume, copies).map((copy) =>
-          lossOfCurrent(tx, mode, restored, copy, { all: volumes, advice }),
+          lossOfCurrent(tx, request, restored, copy, { all: volumes, advice }),
         ),
         ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`)),
       ];
@@ -98,7 +104,7 @@ export function newerCopyWarnings(restored: RestoredVolume, copies: readonly Dat
 
 function lossOfCurrent(
   tx: ReadTransaction,
-  mode: RestoreMode,
+  request: RestoreRequest,
   restored: RestoredVolume,
   copy: DataCopy,
   { all, advice }: { readonly all: readonly RestoredVolume[]; readonly advice: LossAdvice },
@@ -106,8 +112,8 @@ function lossOfCurrent(
   const { nodeId, incoming, aside, isHomeRejoined } = placeOf(restored);
   const isInPlace = copy.nodeId === nodeId;
   if (isInPlace && incoming === '') return undefined;
-  const backupMs = backupMsOf(restored);
-  const isUndo = mode === RestoreMode.UNDO;
+  const backupMs = stepBackMs(request, restored);
+  const isUndo = request.mode === RestoreMode.UNDO;
   const why = withLastUse(tx, copy.volume, departure(isUndo ? CopyCause.UNDO : CopyCause.RESTORE, undefined, backupMs));
   const standing = why.mayBeUnchanged ? CopyStanding.UNKNOWN : copy.standing;
   const told =

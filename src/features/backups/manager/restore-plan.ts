@@ -146,7 +146,7 @@ export class RestorePlanner {
     const snapshotsIn = this.#snapshotsIn.bind(this);
     const settings = await planSettings({ ...restore, request, snapshotsIn }, deps, this.signal);
     const losses = deps.store.view((tx) => [
-      ...lossesOfRestore(tx, request.mode, restore.volumes, copies),
+      ...lossesOfRestore(tx, request, restore.volumes, copies),
       ...lossesOfFellows(tx, switched),
     ]);
     return { restore: { ...restore, settings }, notices: this.#plan.notices, losses };

@@ -33,7 +33,7 @@ import { endedTask, removeJob } from '../../jobs/manager/leader-jobs.js';
 import { BACKUP_FAILURES, backupFailureOf } from '../model/backup-failures.js';
 import { halfFilled, mayHaveWritten } from '../model/reading-jobs.js';
 import { explain, notesOf, PENDING_JOB, startFill, startReset, type RestoreDeps } from './restore-jobs.js';
-import { backupMsOf } from './restore-losses.js';
+import { stepBackMs } from './restore-losses.js';
 import { checkGroups } from './restore-members.js';
 import {
   filledBy,
@@ -317,7 +317,7 @@ export class Restorer implements Component {
     const arrivals = restore.volumes.map((restored) => ({
       ...placeOf(restored),
       origin: originOf(restore, restored),
-      backupMs: backupMsOf(restored),
+      backupMs: stepBackMs(restore.request, restored),
     }));
     this.#unswapped.delete(restore.id);
     await replacer.replace(restore.id, arrivals, note, signal);
