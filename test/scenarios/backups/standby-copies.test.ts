@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 
 import {
+  CopyRole,
   create,
   Deployment_Origin,
   Deployment_State,
@@ -8,6 +9,7 @@ import {
   NAMESPACE_LABEL,
 } from '../../../src/api/index.js';
 import {
+  dataRecord,
   dataRecords,
   dataResourceName,
   putDataRecord,
@@ -370,6 +372,14 @@ describe('a move', () => {
     await swarm.lose(swarm.machineOf('shop_pg'));
     await swarm.succeed(FAILOVER);
     expect(VOLUMES.map((volume) => swarm.rows(volume, swarm.home))).toEqual(VOLUMES.map(() => ['row-0']));
+  });
+
+  it('keeps the old side as a copy of the move if a leftover standby is in its way', async () => {
+    const swarm = await copied();
+    filesOn(swarm, standbyName('shop_pg')).push('leftover');
+    await swarm.succeed(`data move shop_pg --to ${swarm.standbyMachine()?.name}`);
+    const copies = swarm.cluster.view((tx) => dataRecord(tx, 'shop_pg')?.copies);
+    expect(copies).toContainEqual(expect.objectContaining({ name: 'shop_pg', role: CopyRole.LEFT }));
   });
 
   it('keeps the old side as it is if the volume should have no standby', async () => {

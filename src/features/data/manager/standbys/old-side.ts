@@ -37,6 +37,7 @@ export async function makeOldSideStandby(
   const left = record && copyAt(record, { nodeId, name: volume });
   if (record === undefined || left === undefined) return;
   if (deps.store.view((tx) => !isDue(tx, record, pair) || isWhereComposeLooks(tx, record, left, pair, deps))) return;
+  if ((await from.named(standbyName(volume)).ask({ case: 'inspect', value: true })).exists) return;
   await from.stamp(to.nodeName, left.departure);
   if ((await from.ask({ case: 'findChanges', value: true })).isChanged !== false) return;
   // The list is changed first, so that it never offers files which are partly gone.
