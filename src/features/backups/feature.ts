@@ -27,7 +27,7 @@ export const backups: Feature = {
     [BACKUP_PIPE_LABEL]: { deploy: 'admin', place: 'container' },
     [BACKUP_OF_LABEL]: { deploy: 'free', place: 'service' },
     [BACKUP_OFF_LABEL]: { deploy: 'free', place: 'service' },
-    [DEFAULT_BACKUP_LABEL]: { deploy: 'admin' },
+    [DEFAULT_BACKUP_LABEL]: { deploy: 'admin', place: 'service' },
   },
   services: () => [
     {

@@ -14,6 +14,7 @@ import {
 import { backupFindings, trustFindings } from '../../../src/features/backups/manager/index.js';
 import { backedUpBy, lastBackups, settingsOf, usesSwarmKeys } from '../../../src/features/backups/model/index.js';
 import { dataRecord, putDataRecord, servicesOf } from '../../../src/features/data/model/index.js';
+import { labelFindings } from '../../../src/features/labels/manager/label-warnings.js';
 import { SeededRandom } from '../../../src/sim/index.js';
 import { isDefaultBackup } from '../../../src/specs/job-kinds.js';
 import { CRON_LABEL } from '../../../src/specs/labels.js';
@@ -99,6 +100,7 @@ describe('with a repository', () => {
     expect(jobs().map(settingsOf)).toContainEqual(expect.objectContaining({ host: 'shop', path: '/data/early' }));
     expect(running()).toEqual(expect.arrayContaining(before));
     expect(codes()).not.toContain('database-without-backup');
+    expect(jobs().flatMap(labelFindings)).toEqual([]);
 
     const dayMs = 24 * 3_600_000;
     cluster.clock.jump(dayMs - (cluster.clock.nowMs() % dayMs) + 97 * 60_000);
