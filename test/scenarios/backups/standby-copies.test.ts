@@ -1,10 +1,14 @@
+import { text } from 'node:stream/consumers';
+
 import { describe, expect, it } from 'vitest';
 
+import type { ImageStore } from '../../../src/agent/exec/index.js';
 import {
   CopyRole,
   create,
   Deployment_Origin,
   Deployment_State,
+  isRunnable,
   Mount_VolumeOptionsSchema,
   NAMESPACE_LABEL,
 } from '../../../src/api/index.js';
@@ -16,10 +20,11 @@ import {
   STANDBY_LABEL,
   standbyName,
 } from '../../../src/features/data/model/index.js';
-import { NEVER } from '../../../src/base/index.js';
+import { NEVER, refusal } from '../../../src/base/index.js';
 import { startWriting } from '../../../src/features/deployments/manager/history/whole-deployments.js';
 import { putDeployment } from '../../../src/features/stacks/model/index.js';
 import { FILE_BYTES } from '../../../src/sim/local-volumes.js';
+import type { SimMachine } from '../../../src/sim/machine.js';
 import { SeededRandom } from '../../../src/sim/random.js';
 import { by, removeResource } from '../../../src/store/index.js';
 import { SHOP } from './restore-swarm.js';
@@ -176,8 +181,49 @@ it.each(['removed', 'made anew'])('a volume that was %s does not empty its stand
   swarm.home.executor.localVolumes.volumes.delete('shop_pg');
   if (how === 'made anew') filesOn(swarm, 'shop_pg');
   await swarm.pass(5);
+  expect(await swarm.said(DOCTOR)).toMatch(/was removed from .* has the data of shop.* data restore --stack shop/);
+  const assign = `data assign shop_pg --node ${swarm.home.name} --yes --lose none@0`;
+  expect(await swarm.said(assign)).toMatch(/has a standby copy of shop_pg.*data restore --stack shop.*--lose /);
   await swarm.succeed(FAILOVER);
   expect(swarm.rows('shop_pg')).toEqual(['row-0']);
+});
+
+describe('without a registry', () => {
+  /** The machine has all images, or only those that it is sent. */
+  function setImages({ executor }: SimMachine, hasAll: boolean): ReadonlySet<string> {
+    const loaded = new Set<string>();
+    const images: Omit<ImageStore, 'present'> = {
+      has: async (name) => hasAll || loaded.has(name),
+      pull: () => Promise.reject(refusal('no registry')),
+      save: (name) => ReadableStream.from([Buffer.from(name)]),
+      load: async (archive) => void loaded.add(await text(archive)),
+    };
+    Object.assign(executor, { images });
+    return loaded;
+  }
+
+  it('a failover takes the images that the standby has lost from a manager', async () => {
+    const swarm = await copied();
+    await swarm.lose(swarm.home);
+    setImages(swarm.cluster.manager, true);
+    const loaded = setImages(swarm.standbyMachine() ?? swarm.spare, false);
+    await swarm.succeed(FAILOVER);
+    expect(loaded).toContain('postgres:latest');
+  });
+
+  it('an undo stops no task for a node that cannot get its images', async () => {
+    const swarm = await copied();
+    await swarm.lose(swarm.home);
+    await swarm.succeed(FAILOVER);
+    const standby = swarm.machineOf('shop_pg');
+    swarm.cluster.start(swarm.home);
+    await swarm.pass(0.5);
+    for (const machine of swarm.cluster.machines.values()) setImages(machine, false);
+    const before = swarm.cluster.view((tx) => tx.find('task', by.all()).filter(isRunnable));
+    expect(await swarm.said('data restore --stack shop --undo --yes')).toMatch(/lacks image .* no volume was changed/);
+    expect(swarm.machineOf('shop_pg')).toBe(standby);
+    expect(swarm.cluster.view((tx) => tx.find('task', by.all()).filter(isRunnable))).toEqual(before);
+  });
 });
 
 it('rounds write nothing to the log, send nothing at rest, and continue under a new leader', async () => {

@@ -224,8 +224,9 @@ export async function acceptLoss(
   const find = async () => (await user.stage.findings()).find(({ subject }) => subject === volume);
   await user.stage.until(`a finding about ${volume}`, async () => (await find())?.severity === 'critical');
   const { action = '', steps = [] } = (await find()) ?? {};
-  const args = choose(remediesOf({ steps }).flatMap((remedy) => (remedy.kind === 'swarmctl' ? [remedy.args] : [])));
-  assert(args?.[1] === 'assign', `the finding offers no assignment: ${action}`);
+  const offers = remediesOf({ steps }).flatMap((remedy) => (remedy.kind === 'swarmctl' ? [remedy.args] : []));
+  const args = choose(offers.filter(([, verb]) => verb === 'assign'));
+  assert(args !== undefined, `the finding offers no assignment: ${action}`);
   await user.succeed(args.join(' '));
 }
 

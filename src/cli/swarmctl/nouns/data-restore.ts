@@ -2,6 +2,8 @@ import { Option } from 'commander';
 
 import {
   create,
+  createdMs,
+  isRunnable,
   msFromTimestamp,
   nodeName,
   noticeLine,
@@ -10,10 +12,13 @@ import {
   RestoreMode,
   RestoreRequestSchema,
   stackOf,
+  taskState,
+  TaskState,
   type Node,
   type PlanRestoreResponse,
   type Restore,
   type RestoreRequest,
+  type Task,
 } from '../../../api/index.js';
 import { argv, Code, commandLine, isSwarmError, listOf, refusal, SwarmError } from '../../../base/index.js';
 import { CrashWatch } from '../../../features/backups/client/crash-watch.js';
@@ -220,9 +225,17 @@ async function finish(session: Session, end: RestoreEnd | undefined): Promise<vo
 }
 
 async function followRestored(session: Session, restore: Restore, serviceId: string) {
-  const crashes = new CrashWatch(msFromTimestamp(restore.endedAt), session.clock);
+  const switchedMs = msFromTimestamp(restore.endedAt);
+  const crashes = new CrashWatch(switchedMs, session.clock);
+  // Such a task tells of the volume's former node. It is replaced after the restart delay.
+  const wasRejectedBefore = (task: Task): boolean =>
+    taskState(task) === TaskState.REJECTED && isRunnable(task) && createdMs(task) < switchedMs;
   try {
-    await followAsStep(session, serviceId, { aim: 'restart', isSteady: (tasks) => crashes.isSteady(tasks) });
+    await followAsStep(session, serviceId, {
+      aim: 'restart',
+      isSteady: (tasks) => crashes.isSteady(tasks),
+      partOf: (view) => ({ ...view, tasks: view.tasks.filter((task) => !wasRejectedBefore(task)) }),
+    });
   } catch (error) {
     const task = crashes.lastFailed;
     if (task === undefined || session.signal.aborted) throw error;

@@ -271,6 +271,7 @@ export class Restorer implements Component {
       for (const { volume, incoming, nodeId } of places) await replacer.adopt(incoming, nodeId, volume, signal);
       return this.#change(restore.id, () => this.#ended(Restore_State.DONE));
     }
+    await replacer.bringImages(places, signal);
     for (const place of places) await replacer.check(place, signal);
     await this.#checkIncoming(restore, signal);
     await this.#change(restore.id, (_, tx) => {

@@ -67,6 +67,7 @@ import { successorWarnings } from './old-copy-rules.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { changedMeanwhile, checkAssignment, checkNoStrayTask, nodeName, obstaclesOn, withCompanions } from './rules.js';
+import { passedStandbyLosses } from './standbys/findings.js';
 import { evict } from './users.js';
 
 /**
@@ -249,6 +250,7 @@ function lossesOf(
   return [
     ...lossesOfDirectories(copies),
     ...own,
+    ...passedStandbyLosses(tx, volumes),
     ...lossesOfFellows(
       tx,
       volumes.filter((volume) => outdated.has(volume) || (isKnown(volume) && !isCurrentThere(volume))),

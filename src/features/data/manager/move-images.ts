@@ -11,6 +11,7 @@ import { argv, Code, commandLine, refusal, SwarmError } from '../../../base/inde
 import { isNodeFailure } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { DataDeps } from './deps.js';
+import { isNodeLost } from '../model/index.js';
 import { withOnlyTag } from '../../images/manager/image-archive.js';
 import { RemoteVolume, type ReportProgress } from './remote-volume.js';
 import { servicesTiedTo, tasksTiedTo } from './users.js';
@@ -18,7 +19,12 @@ import { servicesTiedTo, tasksTiedTo } from './users.js';
 /** What {@link supplyImage} needs from the manager. */
 export type SupplyDeps = Pick<DataDeps, 'store' | 'tunnels' | 'loginFor'>;
 
-type Deps = SupplyDeps & { readonly reportProgress: ReportProgress };
+interface Reports {
+  readonly reportProgress: ReportProgress;
+  readonly reportWarning: (text: string) => void;
+}
+
+type Deps = SupplyDeps & Pick<Reports, 'reportProgress'>;
 
 /** The source and the target of a volume's move. */
 interface ImagePair {
@@ -53,9 +59,10 @@ interface ImageSource {
  */
 export async function bringImages(
   pairs: readonly ImagePair[],
-  deps: Deps & { readonly reportWarning: (text: string) => void },
+  { reportProgress = () => {}, reportWarning, ...supply }: SupplyDeps & Partial<Reports>,
   signal: AbortSignal,
 ): Promise<boolean> {
+  const deps = { ...supply, reportProgress };
   const missed = new Set<string>();
   const seen = new Set<string>();
   let hasLacked = false;
@@ -71,7 +78,7 @@ export async function bringImages(
       if (failure === undefined) continue;
       if (required.isInUse) throw lackOf(required.image, pair.to, failure);
       missed.add(required.image);
-      deps.reportWarning(`${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
+      reportWarning?.(`${pair.to.nodeName} lacks image ${required.image}, and ${failure.reason}`);
     }
   }
   return hasLacked;
@@ -125,7 +132,7 @@ export async function supplyImage(
 
 /**
  * Gets one image to the target. An image that the swarm has built comes from a manager. Any other is pulled from its
- * registry, or else copied from the source node. An image that the target has is never replaced.
+ * registry, or else copied from the source node or a manager. An image that the target has is never replaced.
  */
 class ImageSupplier {
   constructor(
@@ -163,19 +170,37 @@ class ImageSupplier {
    * they are never taken from a worker, which is less trusted.
    */
   async #fromManagers(): Promise<ImageSource | SupplyFailure> {
+    return (
+      (await this.#managerWithImage()) ?? { reason: 'no manager has it', remedy: 'run swarmctl stack deploy again' }
+    );
+  }
+
+  async #managerWithImage(): Promise<ImageSource | undefined> {
     const { to } = this.pair;
-    const managers = this.deps.store.view((tx) => tx.find('node', by.all())).filter(isManager);
+    const managers = this.deps.store.view((tx) =>
+      tx.find('node', by.all()).filter((node) => isManager(node) && !isNodeLost(tx, node.id)),
+    );
     for (const id of managers.map((node) => node.id).sort()) {
       const manager = new RemoteVolume(to.volume, id, this.deps, this.signal);
-      // Another manager may stand in for one that is down, or has no engine.
-      if (await hasImage(manager, this.required.image).catch(() => this.signal.throwIfAborted()))
-        return { from: manager };
+      // Another manager may stand in for one that does not answer, or has no engine.
+      if (await this.#canSend(manager).catch(() => this.signal.throwIfAborted())) return { from: manager };
     }
-    return { reason: 'no manager has it', remedy: 'run swarmctl stack deploy again' };
+    return undefined;
+  }
+
+  async #canSend(from: RemoteVolume): Promise<boolean> {
+    const { image } = this.required;
+    const fits = this.deps.store.view((tx) => {
+      const [own, wanted] = [from, this.pair.to].map(
+        ({ nodeId }) => tx.get('node', nodeId)?.description?.platform?.architecture,
+      );
+      return !isNodeLost(tx, from.nodeId) && (own === wanted || isSwarmImage(image));
+    });
+    return fits && (await hasImage(from, image));
   }
 
   /**
-   * The source node of the move, if the image can be copied from there.
+   * The source node of the move, if the image can be copied from there, or else a manager.
    * @param reason why the target could not pull it, for the message if the copy is impossible too.
    */
   async #fromSource(reason: string): Promise<ImageSource | SupplyFailure> {
@@ -186,10 +211,7 @@ class ImageSupplier {
     const remedy = `${pull}, or send your own with ${commandLine(argv`swarmctl image push ${image}`)}`;
     // An image that is named by its digest cannot be copied, because `docker save` loses that digest.
     if (image.includes('@')) return { reason, remedy: pull };
-    const [sourceArchitecture, targetArchitecture] = [source, targetNode].map(
-      (node) => node?.description?.platform?.architecture,
-    );
-    if (sourceArchitecture !== targetArchitecture || !(await hasImage(from, image))) return { reason, remedy };
+    if (!(await this.#canSend(from))) return (await this.#managerWithImage()) ?? { reason, remedy };
     if (isManager(source)) return { from };
     if (isManager(targetNode)) return { reason: `${reason}, and a manager takes no image from a worker`, remedy };
     const wrong = (reason: string): SwarmError => {

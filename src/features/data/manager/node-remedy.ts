@@ -136,7 +136,9 @@ function volumesRemedy(
 ): Remedy {
   const assign = (some: readonly string[]) => argv`swarmctl data assign ${withCompanions(tx, some)} --node NODE`;
   const backedUp = volumes.filter((volume) => backupOf(volume) !== undefined);
-  const sentence = backedUp.length === 1 ? 'to restore its backup:' : 'to restore their backups:';
+  const times = backedUp.flatMap((volume) => backupOf(volume)?.succeededMs ?? []);
+  const time = times.length === 0 ? '' : ` of ${minuteText(Math.min(...times))}`;
+  const sentence = `to restore ${backedUp.length === 1 ? 'its backup' : 'their backups'}${time}:`;
   const restore = backedUp.length > 0 && remedy(sentence, argv`swarmctl data restore ${backedUp}`);
   const older = olderCopiesRemedy(tx, volumes);
   if (isRemoved)

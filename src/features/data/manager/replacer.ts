@@ -58,6 +58,7 @@ import { checkHome, withCheckResult } from './checks.js';
 import type { VolumeLocks } from './volume-locks.js';
 import { URGENT_SEARCH, type CopyFinder } from './copy-finder.js';
 import type { DataDeps } from './deps.js';
+import { bringImages } from './move-images.js';
 import { recordAfterAssigning, writeRecords } from './records.js';
 import { RemoteVolume } from './remote-volume.js';
 import { beingChangedError, checkNoStrayTask, checkServicesCanRun, obstaclesOn } from './rules.js';
@@ -89,9 +90,9 @@ interface SwapResult {
 }
 
 /**
- * Replaces the files of volumes for a restore, while the volumes keep their names. The steps are `check`, `hold`,
- * `stop` until no task is left, and then `replace` or `release`. The caller stores which step it has reached, and may
- * repeat any step.
+ * Replaces the files of volumes for a restore, while the volumes keep their names. The steps are `bringImages`,
+ * `check`, `hold`, `stop` until no task is left, and then `replace` or `release`. The caller stores which step it
+ * has reached, and may repeat any step.
  */
 export class Replacer {
   constructor(
@@ -193,6 +194,22 @@ export class Replacer {
     const user = state.users.find(({ isRunning, isTask }) => isRunning && !isTask);
     if (user === undefined) return state;
     throw refusal(`container ${user.name} uses volume ${volume} on ${target.nodeName}: stop it first`);
+  }
+
+  /**
+   * Gives the volumes' new nodes the images of their tasks. Like {@link checkTargets}, it refuses only if the tasks
+   * could go on running where they are.
+   */
+  async bringImages(replacements: readonly Replacement[], signal: AbortSignal): Promise<void> {
+    for (const { volume, homeId, nodeId } of replacements.filter(leavesHome)) {
+      const pair = { from: this.on(homeId, volume, signal), to: this.on(nodeId, volume, signal) };
+      try {
+        await bringImages([pair], this.deps, signal);
+      } catch (error) {
+        if (!isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
+        if (!this.deps.store.view((tx) => isNodeLost(tx, homeId))) throw finalRefusal(error.message);
+      }
+    }
   }
 
   /**

@@ -33,11 +33,12 @@ import {
   spreadNodesOf,
   type VolumeUsers,
 } from '../model/index.js';
-import type { LastBackupLookup, LastBackup } from '../model/last-backup.js';
+import type { LastBackupLookup } from '../model/last-backup.js';
 import { memberPlaces, membersTiedTo } from '../model/member-nodes.js';
 import { additionRemedy, replacementRemedy } from './member-remedy.js';
 import { hasRejoined, olderCopiesRemedy, remedyForNode, removalRemedy } from './node-remedy.js';
 import { withCompanions } from './rules.js';
+import { failoverRemedy } from './standbys/findings.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
 
@@ -207,7 +208,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
-      remedy(backupAdvice(volume, backupOf(volume)), olderCopiesRemedy(tx, [volume]), own, accept)),
+      remedy(restoreRemedy(tx, volume, backupOf), olderCopiesRemedy(tx, [volume]), own, accept)),
   };
 }
 
@@ -230,11 +231,12 @@ function rivalTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefi
 }
 
 /**
- * The advice to restore a backup. It is also given if the volume's backup job has not run yet, because a volume that
- * was restored from another volume can use that volume's snapshots.
+ * The advice to fail over, or else to restore a backup. That is also given if the volume's backup job has not run yet,
+ * because a volume that was restored from another volume can use that volume's snapshots.
  */
-function backupAdvice(volume: string, last: LastBackup | undefined): Remedy | undefined {
-  if (last === undefined) return undefined;
+function restoreRemedy(tx: ReadTransaction, volume: string, backupOf: LastBackupLookup): Remedy | undefined {
+  const [failover, last] = [failoverRemedy(tx, [volume], backupOf), backupOf(volume)];
+  if (failover !== undefined || last === undefined) return failover;
   return last.succeededMs === undefined
     ? remedy('if it has a backup:', argv`swarmctl data restore ${volume}`)
     : restoreAdvice(volume);
@@ -267,7 +269,7 @@ function nodeRemedy(tx: ReadTransaction, record: DataRecord, backupOf: LastBacku
   if (trouble !== 'down' && trouble !== 'removed') return undefined;
   const { volume } = record;
   const restore =
-    backupAdvice(volume, backupOf(volume)) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
+    restoreRemedy(tx, volume, backupOf) ?? remedy('it has no backup of its own', 'see', argv`swarmctl data ls`);
   const state = trouble === 'down' ? `bring ${home} back, unless it is lost` : `the node of ${volume} was removed`;
   const ofMembers = memberRemedy(tx, record, backupOf);
   if (ofMembers !== undefined) return remedy(state, node && removalRemedy(tx, node), ofMembers);

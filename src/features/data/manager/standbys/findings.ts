@@ -20,6 +20,7 @@ import {
   STANDBY_LABEL,
   standbyOf,
   usableStandby,
+  wasRemoved,
 } from '../../model/index.js';
 import type { LastBackupLookup } from '../../model/last-backup.js';
 import { nodeName } from '../rules.js';
@@ -71,6 +72,24 @@ export function failoverRemedy(
     `${node} has ${data}${time}${backup}; to continue there, without later writes:`,
     argv`swarmctl data restore --stack ${first.stack}`,
   );
+}
+
+/** The standby copies of removed volumes, if their tasks are to continue on other files. */
+export function passedStandbyLosses(tx: ReadTransaction, volumes: readonly string[]): DataLoss[] {
+  return withStandbys(tx, volumes).flatMap((volume) => {
+    const record = dataRecord(tx, volume);
+    const standby = standbyOf(record);
+    if (record === undefined || standby === undefined || !wasRemoved(record)) return [];
+    const hostname = nodeName(tx, standby.nodeId);
+    return create(DataLossSchema, {
+      fate: DataLoss_Fate.SET_ASIDE,
+      name: standby.name,
+      hostname,
+      text: `${hostname} has a standby copy of ${volume}, which would be set aside unused`,
+      remedy: 'to continue on it instead',
+      remedyCommand: commandLine(argv`swarmctl data restore --stack ${record.stack}`),
+    });
+  });
 }
 
 /** The standby copies that would leave the swarm with a node. The request must name those whose source is lost. */

@@ -26,11 +26,7 @@ export class ImagesAhead {
       to: new RemoteVolume(name, nodeId, this.deps, signal),
     }));
     try {
-      await bringImages(
-        pairs,
-        { ...this.deps, reportProgress: () => undefined, reportWarning: () => undefined },
-        signal,
-      );
+      await bringImages(pairs, this.deps, signal);
       this.lack = '';
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
