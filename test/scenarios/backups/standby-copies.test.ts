@@ -347,6 +347,16 @@ describe('the default', () => {
     expect(swarm.holders()).toEqual([swarm.spare.name]);
   });
 
+  it('does not wait for a node that was lost before its first copy', async () => {
+    const swarm = await StandbySwarm.begin();
+    await swarm.cluster.until(() => swarm.standbyMachine() !== undefined, 120_000, 'the choice of a node');
+    const first = swarm.standbyMachine() ?? swarm.spare;
+    await swarm.lose(first);
+    await swarm.pass(3);
+    expect(await swarm.listed()).toMatchObject({ at: expect.any(String) });
+    expect(swarm.standbyMachine()).not.toBe(first);
+  });
+
   it('begins for a stack of the previous release with its next deployment', async () => {
     const swarm = await StandbySwarm.begin();
     await swarm.pass(0.5);

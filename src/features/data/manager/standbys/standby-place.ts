@@ -9,13 +9,14 @@ import {
   nodeTrouble,
   standbyCandidates,
   standbyOf,
+  usableStandby,
 } from '../../model/index.js';
 import type { DataDeps } from '../deps.js';
 import { obstaclesOn } from '../rules.js';
 import { RemoteStandby } from './remote-standby.js';
 import type { UnitVolume } from './units.js';
 
-/** How long a standby waits for its node, as during a reboot, before another node gets a full copy. */
+/** How long a filled standby waits for its node, as during a reboot, before another node gets a full copy. */
 const AWAY_MS_MAX = 15 * MINUTE_MS;
 
 /** Chooses the node for the standby of one unit. */
@@ -33,7 +34,9 @@ export class StandbyPlace {
     const present = store.view((tx) => this.#presentNode(tx, volumes));
     const isAway = present !== undefined && nodeTrouble(present) !== undefined;
     this.#awaySinceMs = isAway ? (this.#awaySinceMs ?? clock.monotonicMs()) : undefined;
-    if (present !== undefined && clock.monotonicMs() - (this.#awaySinceMs ?? Infinity) < AWAY_MS_MAX) return present;
+    const hasFiles = store.view((tx) => volumes.some(({ name }) => usableStandby(dataRecord(tx, name)) !== undefined));
+    const waitMsMax = hasFiles || nodeTrouble(present) !== 'down' ? AWAY_MS_MAX : 0;
+    if (present !== undefined && clock.monotonicMs() - (this.#awaySinceMs ?? Infinity) < waitMsMax) return present;
     const refusals: string[] = [];
     for (const node of store.view((tx) => this.#candidates(tx, volumes))) {
       try {
