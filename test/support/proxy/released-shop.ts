@@ -71,17 +71,18 @@ export class ReleasedShop {
 
   /** Returns the result of the work, and how many requests have failed meanwhile. */
   async underTraffic<T>(what: string, work: () => Promise<T>): Promise<readonly [T, number]> {
-    const statuses: Promise<number | undefined>[] = [];
+    const statuses: Promise<number | string | undefined>[] = [];
     const send = () =>
       this.#visit().then(
         ({ status }) => status,
-        () => undefined,
+        (error: unknown) => String(error),
       );
     const timer = setInterval(() => statuses.push(send()), 1_000 / this.requestsPerSecond);
     const result = await work().finally(() => clearInterval(timer));
-    const failed = (await Promise.all(statuses)).filter((status) => status !== 200).length;
-    process.stderr.write(`${what}: ${failed} of ${statuses.length} requests failed\n`);
-    return [result, failed];
+    const failed = (await Promise.all(statuses)).filter((status) => status !== 200);
+    const kinds = [...new Set(failed)].join(', ');
+    process.stderr.write(`${what}: ${failed.length} of ${statuses.length} requests failed ${kinds}\n`);
+    return [result, failed.length];
   }
 
   async waitForRollback(): Promise<void> {
