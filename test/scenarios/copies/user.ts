@@ -234,6 +234,7 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     this.habits.note?.(`> docker volume rm ${name} on ${node}`);
     const { files = [], device } = volumes.get(name) ?? {};
     if (device === undefined) this.stage.judge.destroys({ name, node, files });
+    else this.stage.judge.unbinds({ name, node, files });
     for (const [id, user] of users) if (user.volumes.includes(name)) executor.lose(id);
     volumes.delete(name);
   }

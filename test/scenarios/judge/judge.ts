@@ -201,7 +201,12 @@ export class Judge {
     this.#consents.push({ copy, rows, isStanding: false, allowsStepBack: false, allowsDeletion: true });
   }
 
-  /** The same for a copy that is about to vanish. Nobody can serve a dataset whose last rows were only there. */
+  /** The volume of a host's folder is about to vanish. Its files stay, and a warning may still name the volume. */
+  unbinds(copy: Copy): void {
+    this.#destroyed.set(placeOf(copy), copy);
+  }
+
+  /** Like `discards`, for a copy that is about to vanish. Nobody can serve a dataset whose last rows were only there. */
   destroys(copy: Copy): void {
     this.discards(copy);
     for (const one of this.world.copies().filter(({ files }) => files === copy.files))
