@@ -2,24 +2,27 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { NEVER } from '../../src/base/index.js';
+import { ROUND_GAP_MS_MIN } from '../../src/features/data/model/index.js';
+import { fingerprintFiles } from '../../src/executors/docker/volumes/volume-files.js';
 import { words } from '../../test/support/engines/docker-cli.js';
 import { converged, nodeIs } from '../../test/support/lab/swarm.js';
 import { swarmctl } from '../../test/support/lab/swarmctl.js';
 import { waitFor } from '../../test/support/lab/wait.js';
 import type { Host } from '../../test/support/traffic/host.js';
-import { processorMs } from '../harness/processes.js';
 import { setting } from '../harness/quick.js';
 import type { Row } from '../harness/row.js';
 import { inMovesLab } from '../moves/lab.js';
 import { moveWithRsync } from '../moves/outages.js';
 import { database, LONG, query, smallFiles, write, type Workload } from '../moves/workloads.js';
 import { timed } from '../tunnels/costs.js';
-import { limitLinks, startSwarm, type TunnelSwarm } from '../tunnels/swarm.js';
+import { limitLinks, startSwarm, volumeDirectory, type TunnelSwarm } from '../tunnels/swarm.js';
 
 const MEGABYTES = setting('BENCH_DATABASE_MEGABYTES', { usual: 1_000, quick: 50 });
 const FILES = setting('BENCH_FILES', { usual: 1_000, quick: 1_000 });
 const WATCH_MS = 60_000 * setting('BENCH_MINUTES', { usual: 6, quick: 2 });
 
+const SCANS = 10;
 const WRITE_PERIOD_MS = 100;
 const LOOK_PERIOD_MS = 5_000;
 const DAY_MS = 86_400_000;
@@ -30,25 +33,22 @@ await inMovesLab('standbys', async (lab, send) => {
   // The node with the standby will lose its power.
   await swarm.leader.docker.ok(words(`node update --label-add com.swarmkit.standby=off ${swarm.leader.name}`));
   await limitLinks(swarm, 1_000);
-  await send(atRest(swarm));
-  await send(busyDatabase(swarm));
+  for (const count of FILES > 0 ? [FILES, 10 * FILES] : []) await send(atRest(swarm.worker, count));
+  if (MEGABYTES > 0) await send(busyDatabase(swarm));
 });
 
-/** The difference to the same node before the volume has a standby. */
-async function* atRest(swarm: TunnelSwarm): AsyncGenerator<Row, void> {
-  const { leader, worker } = swarm;
-  const workload = { ...smallFiles(FILES), args: words('--mount source=files,target=/data busybox sleep 86400') };
-  const usedMs = async (): Promise<number> => {
-    const before = processorMs([worker.swarmd.program.pid]);
-    await delay(WATCH_MS / 2);
-    return processorMs([worker.swarmd.program.pid]) - before;
-  };
-  await start(swarm, workload);
-  const withoutMs = await usedMs();
-  await keepStandby(swarm, workload);
-  const share = ((await usedMs()) - withoutMs) / (WATCH_MS / 2);
-  yield { name: `${FILES} files at rest: share of a core (goal: 0.1)`, value: 100 * share, unit: '%' };
-  await swarmctl(leader.swarmd, words('stack rm files --volumes --yes'));
+/** A round that finds no change is one scan in `swarmd`. Its other work would hide that, so the scan runs here. */
+async function* atRest(host: Host, count: number): AsyncGenerator<Row, void> {
+  const workload = smallFiles(count);
+  const { volume } = workload;
+  await host.docker.ok(words(`volume create ${volume}`));
+  await workload.fill(host);
+  const before = process.cpuUsage();
+  for (let scan = 0; scan < SCANS; scan++) await fingerprintFiles(volumeDirectory(host, volume), NEVER);
+  const { user, system } = process.cpuUsage(before);
+  const share = (user + system) / 1_000 / SCANS / ROUND_GAP_MS_MIN;
+  yield { name: `${count} files at rest: share of a core (goal for 1000: 0.1)`, value: 100 * share, unit: '%' };
+  await host.docker.ok(words(`volume rm ${volume}`));
 }
 
 async function* busyDatabase(swarm: TunnelSwarm): AsyncGenerator<Row, void> {

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 
-import { numberIn, textOf } from '../harness/processes.js';
+import { numberIn, processorMs } from '../harness/processes.js';
 import type { Row } from '../harness/row.js';
 import type { Copy } from './copies.js';
 import type { TunnelSwarm } from './swarm.js';
@@ -16,21 +16,13 @@ export async function measure(
   swarm: TunnelSwarm,
   megabytes: number,
 ): Promise<Record<'rate' | 'secondsPerGb', number>> {
-  const used = (): number => swarm.hosts.reduce((sum, { swarmd }) => sum + processorMs(swarmd.program.pid), 0);
+  const used = (): number => processorMs(swarm.hosts.map(({ swarmd }) => swarmd.program.pid));
   await copy.prepare(swarm);
   const beforeMs = used();
   const tookMs = await timed(() => copy.run(swarm));
   const secondsPerGb = (used() - beforeMs) / megabytes;
   await copy.check(swarm);
   return { rate: (1_000 * megabytes) / tookMs, secondsPerGb };
-}
-
-/** With the children that have ended: fields 14 to 17 of `stat`, in ticks of 10 ms. */
-function processorMs(pid: number): number {
-  const fields = textOf(`/proc/${pid}/stat`)
-    .replace(/^.*\) /, '')
-    .split(' ');
-  return 10 * fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0);
 }
 
 /** Returns a function that tells what the swarm has suffered since. */
