@@ -13,7 +13,10 @@ import { createClient } from '../../src/rpc/index.js';
 import { CALL, type Declared, type Target } from './target.js';
 
 /** The usual subnet has addresses for only 250 tasks. */
-const SUBNETS: Readonly<Record<string, string>> = { shop: '10.128.0.0/14', spare: '10.127.0.0/24' };
+const SUBNET = '10.128.0.0/14';
+
+/** Tasks start at once here. Without a delay, the steps of one update would outweigh all later uses. */
+const UPDATE = { parallelism: 1n, delay: { seconds: 30n } };
 
 /** Makes the calls of `swarmctl stack deploy`, which itself needs Compose. Resolves with the refusal, if there is one. */
 export async function deploy(target: Target, version = 1): Promise<string | undefined> {
@@ -43,7 +46,7 @@ function declaredStack({ stack, services }: Target, version: number): DeclaredSt
   const network = {
     annotations: { name: `${stack}_default`, labels },
     driverConfig: { name: 'overlay' },
-    ipam: { configs: [{ subnet: SUBNETS[stack] ?? '' }] },
+    ipam: { configs: [{ subnet: SUBNET }] },
   };
   const specOf = (
     name: string,
@@ -54,6 +57,8 @@ function declaredStack({ stack, services }: Target, version: number): DeclaredSt
       replicas === undefined
         ? { case: 'global', value: {} }
         : { case: 'replicated', value: { replicas: BigInt(replicas) } },
+    update: UPDATE,
+    rollback: UPDATE,
     task: {
       runtime: { case: 'container', value: { image: `${image}:${version}`, labels } },
       placement: { constraints: [`node.labels.pool==${pool}`] },

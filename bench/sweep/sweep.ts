@@ -110,7 +110,7 @@ async function renew(spare: Target): Promise<void> {
   if (swarm.cluster.view((tx) => tx.find('node', by.idPrefix(nodeId))).length === 0)
     await swarm.addWorker(nodeId, 'spare');
   await spare.complete();
-  if (spare.service === undefined) await deploy(spare);
+  if (spare.service === undefined) await createService(swarm, 'spare', 'web', ['node.labels.pool==spare']);
   if (spare.object('task') === undefined) await swarm.pass(EFFECTS_MS);
 }
 
@@ -132,20 +132,16 @@ async function attempt({ effect, run }: Use, target: Target): Promise<string | u
   return refusal;
 }
 
-async function createServices({ swarm: { control } }: Target): Promise<undefined> {
-  for (let at = 0; at < 100; at++) {
-    const stack = `new${at % 20}`;
-    const annotations = { name: `${stack}_web${at}`, labels: { [NAMESPACE_LABEL]: stack } };
-    await control.createService(
-      {
-        spec: {
-          annotations,
-          mode: { case: 'replicated', value: { replicas: 1n } },
-          task: { runtime: { case: 'container', value: { image: 'web:1' } } },
-        },
-      },
-      CALL,
-    );
-  }
+async function createServices({ swarm }: Target): Promise<undefined> {
+  for (let at = 0; at < 100; at++) await createService(swarm, `new${at % 20}`, `web${at}`);
   return undefined;
+}
+
+async function createService({ control }: SweptSwarm, stack: string, name: string, constraints: string[] = []) {
+  const annotations = { name: `${stack}_${name}`, labels: { [NAMESPACE_LABEL]: stack } };
+  const task = { runtime: { case: 'container', value: { image: 'web:1' } }, placement: { constraints } } as const;
+  await control.createService(
+    { spec: { annotations, task, mode: { case: 'replicated', value: { replicas: 1n } } } },
+    CALL,
+  );
 }
