@@ -4,9 +4,11 @@ import { Code, SILENT_LOGGER } from '../../base/index.js';
 import { SeededRandom, SimClock, SimDisk } from '../../sim/index.js';
 import { by, MemoryStore } from '../../store/index.js';
 import { PlainCipher } from '../log/cipher.js';
+import { proposeCreation } from './fakes.test-helper.js';
 import { makeRoomForStart } from './make-room.js';
 import { NEVER, OPTIONS, runMember } from './member.test-helper.js';
 import type { RaftNodeOptions } from './options.js';
+import { TestGroup } from './raft-group.test-helper.js';
 import { RaftNode } from './raft-node.js';
 import { readMemberState } from './read-state.js';
 import { SingleMemberTransport } from './single-member-transport.test-helper.js';
@@ -155,4 +157,35 @@ describe('a member whose log has left no byte of the disk', () => {
     const state = await readMemberState('/state', world(disk), NEVER);
     expect(state?.entries.filter(({ Data }) => Data.length > 100 * KB)).toHaveLength(2);
   });
+});
+
+it('lets three members whose logs have filled their disks agree again, although one has missed writes', async () => {
+  const names = ['a', 'b', 'c'];
+  const group = new TestGroup(1, UNLIMITED);
+  await group.grow(names);
+  const kept: string[] = [];
+  for (let round = 1; round <= 30; round++) {
+    if (round === 25) await group.until(group.stop('c'));
+    const { node, store } = group.process('a');
+    await group.until(proposeCreation(node, store, 'rewritten', 400 * KB));
+    kept.push(`kept${round}`);
+    await group.propose(`kept${round}`);
+  }
+  await group.stopAll();
+  for (const name of names) {
+    const { disk } = group.machine(name);
+    disk.isFull = true;
+    await trimmed(disk);
+    Object.assign(disk, { isFull: false, capacityBytes: disk.usedBytes });
+    await makeRoom(disk);
+    await group.start(name);
+  }
+  await group.elected();
+  await group.propose('later');
+  await group.clock.runUntil(() => names.every((name) => group.isCaughtUp(name)), 60_000);
+  for (const name of names) {
+    expect(new Set(group.process(name).store.ids)).toEqual(new Set(['rewritten', ...kept, 'later']));
+    expect(group.machine(name).disk.usedBytes).toBeLessThan(7 * MB);
+  }
+  await group.stopAll();
 });
