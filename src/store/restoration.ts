@@ -61,7 +61,8 @@ function* fill(
     const old = before.get(object.id);
     if (old !== undefined && sameMessage(old, object)) table.put(old);
     else {
-      const shared = deepFreeze(sharing.share(table.name, object, known));
+      // A frozen object comes from another store, and shares its parts already.
+      const shared = Object.isFrozen(object) ? object : deepFreeze(sharing.share(table.name, object, known));
       table.put(shared);
       events.push(eventOf({ table: table.name, id: object.id, old, new: shared }));
     }

@@ -8,7 +8,7 @@ import type { Objects, TableName } from './tables.js';
 export type StoredObject = Objects[TableName];
 
 /** Results below this share of the table are sorted. For larger ones, the table's ordered ids are filtered instead. */
-const WALK_SHARE = 1 / 16;
+const WALK_SHARE = 1 / 4;
 
 /** Results of this length are kept, and patched at the next search. */
 const LONG_LIST = 256;
@@ -194,7 +194,7 @@ export class Table<T extends StoredObject> {
   #inOrder(ids: readonly string[] | ReadonlySet<string>): readonly string[] {
     if (!(ids instanceof Set)) return ids as readonly string[];
     if (ids.size < this.size * WALK_SHARE) return [...(ids as ReadonlySet<string>)].sort();
-    return this.#ids.all().filter((id) => ids.has(id));
+    return ids.size === this.size ? this.#ids.all() : this.#ids.all().filter((id) => ids.has(id));
   }
 }
 
