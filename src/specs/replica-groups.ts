@@ -24,22 +24,19 @@ export interface ReplicaGroup<T> {
 /** Groups the tasks of one service into its replicas, in the order of their slots. */
 export function groupReplicas<T>(tasks: readonly T[], read: TaskReader<T>): readonly ReplicaGroup<T>[] {
   const groups: ReplicaGroup<T>[] = [];
-  const add = (own: readonly T[], key: string): void => {
+  const add = (own: readonly T[]): void => {
     const live = own.every(read.isLive) ? own : own.filter(read.isLive);
-    groups.push({ key, tasks: own, live, running: live.find(read.isRunning) });
+    groups.push({ key: read.keyOf(own[0] as T), tasks: own, live, running: live.find(read.isRunning) });
   };
-  // An object lists its integer keys in ascending order, so the slots need no sorting.
-  for (const inSlot of Object.values(Object.groupBy(tasks, read.slotOf)) as T[][]) {
-    if (inSlot.length === 1) add(inSlot, read.keyOf(inSlot[0] as T));
-    else Map.groupBy(newestFirst(inSlot, read), read.keyOf).forEach(add);
+  const slots = Map.groupBy(tasks, read.slotOf);
+  for (const slot of Float64Array.from(slots.keys()).sort()) {
+    const inSlot = slots.get(slot) ?? [];
+    if (inSlot.length > 1) inSlot.sort((a, b) => read.createdMs(b) - read.createdMs(a));
+    // Only slot 0 can have several replicas.
+    if (slot === 0) Map.groupBy(inSlot, read.keyOf).forEach(add);
+    else add(inSlot);
   }
   return groups;
-}
-
-/** Reads each task's time once, and not in each comparison. */
-function newestFirst<T>(tasks: readonly T[], read: TaskReader<T>): readonly T[] {
-  const timed = tasks.map((task) => ({ task, ms: read.createdMs(task) }));
-  return timed.sort((a, b) => b.ms - a.ms).map(({ task }) => task);
 }
 
 /**

@@ -157,9 +157,9 @@ function slotsOf({ service, tasks, nodes }: ServiceView, dirty: (task: Task) => 
     // The same spec may have run before. Those tasks do not count once another spec has run in the slot.
     const at = inSlot.findIndex((task) => dirty(task) || task.wasHalted === true);
     const latest = at < 0 ? inSlot : inSlot.slice(0, at);
-    const isTaken = live.some(dirty);
+    const isTaken = at >= 0 && live.some(dirty);
     return {
-      current: live.filter((task) => !dirty(task)),
+      current: isTaken ? live.filter((task) => !dirty(task)) : live,
       ended: isTaken ? undefined : latest.find(hasEndedItself),
       failed: lastFailure(latest, nodes),
     };

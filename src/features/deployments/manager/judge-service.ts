@@ -294,7 +294,7 @@ function verdictWhileWaiting(
   // service itself, its tasks are judged as usual.
   if (blocker !== undefined && (blocker.service.id !== service.id || blocker.kind === 'without node'))
     return { state: isStuck(blocker) ? STALLED : WAITING, reason: `waits for ${memberWords(blocker)}` };
-  const waiting = [...replicasWithoutNode(service, tasksOf(service.id), swarm.nodes).values()];
+  const waiting = [...replicasWithoutNode(service, isJob ? tasksOf(service.id) : all, swarm.nodes).values()];
   const steady = current.filter(isSteady).length;
   const isRestDone = steady + waiting.length === wanted && all.filter(isLive).length === wanted;
   if (waiting[0] === undefined || !isRestDone || hasStopping || hasStaleTask) return undefined;

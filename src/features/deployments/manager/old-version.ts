@@ -19,7 +19,8 @@ type OldVersion = Pick<DeployedService, 'oldDigest' | 'oldStoppedMs'>;
  */
 export function oldVersionOf(known: OldVersion, service: Service, oldTasks: readonly Task[]): OldVersion {
   const running = oldTasks.find((task) => taskState(task) === TaskState.RUNNING);
-  const newest = replicasOf(service, oldTasks).flatMap(({ tasks }) => tasks.slice(0, 1));
+  const isNews = !known.oldStoppedMs && oldTasks.some(hasEnded);
+  const newest = isNews ? replicasOf(service, oldTasks).flatMap(({ tasks }) => tasks.slice(0, 1)) : [];
   const firstEndMs = newest.filter(hasEnded).reduce((first, task) => Math.min(first, statusMs(task)), Infinity);
   return {
     oldDigest: known.oldDigest || taskDigest(running?.spec),

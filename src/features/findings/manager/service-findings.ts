@@ -1,4 +1,4 @@
-import { jobRunOf, TaskState, type Finding } from '../../../api/index.js';
+import { jobRunOf, TaskState, type Finding, type Task } from '../../../api/index.js';
 import { isSupervised, type Component, type Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
@@ -128,11 +128,12 @@ export class ServiceFindings implements Component {
     const stored = tx.get('service', id);
     if (stored === undefined) return undefined;
     const iteration = jobIteration(stored);
-    const ofRun = this.#reaped
-      .addedTo(stored, tx.find('task', by.service(id)))
-      .filter((task) => iteration === undefined || jobRunOf(task) === iteration);
+    const all = this.#reaped.addedTo(stored, tx.find('task', by.service(id)));
+    const ofRun = iteration === undefined ? all : all.filter((task) => jobRunOf(task) === iteration);
     const { service, tasks } = sinceRestore(tx, { service: stored, tasks: ofRun });
-    const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+    const isKept = ({ desiredState }: Task): boolean => desiredState < TaskState.REMOVE;
+    // The replicas of the store's own list may be known already.
+    const kept = tasks.every(isKept) ? tasks : tasks.filter(isKept);
     return { service, tasks, replicas: new Map(replicasOf(service, kept).map((replica) => [replica.key, replica])) };
   }
 
