@@ -17,7 +17,7 @@ import {
   type Task,
   type TaskSpec,
 } from '../api/index.js';
-import { cachedIfFrozen, compareTexts, isSwarmError } from '../base/index.js';
+import { cached, cachedIfFrozen, compareTexts, isSwarmError } from '../base/index.js';
 import { pinnedTask, pinOf, withoutPins } from './data-pin.js';
 import { keptMountsOf, withKeptMounts } from './kept-mounts.js';
 import { meetsNeeds, needsOf } from './needs.js';
@@ -34,12 +34,17 @@ const STRICT = { registry: createRegistry(), unknown: true };
 
 const EQUAL: SpecDifference = { equal: true, equalButPlacement: false, equalButPullOptions: true };
 
+/** Stored specs are compared again and again while a deployment runs. */
+const storedComparer = cachedIfFrozen((wanted: TaskSpec) =>
+  cachedIfFrozen((actual: TaskSpec) => compare(wanted, actual)),
+);
+
 /**
  * Tells which tasks no longer match their service. The tasks of one version share one spec object, so each pair of
  * specs is compared only once.
  */
 export class DirtyCheck {
-  readonly #differences = new WeakMap<TaskSpec, WeakMap<TaskSpec, SpecDifference>>();
+  readonly #comparer = cached((wanted: TaskSpec) => cached(storedComparer(wanted)));
   readonly #constraints = new WeakMap<Placement, readonly Constraint[]>();
 
   /**
@@ -79,11 +84,7 @@ export class DirtyCheck {
     if (wanted === undefined || actual === undefined) {
       return { equal: false, equalButPlacement: false, equalButPullOptions: false };
     }
-    const known = this.#differences.get(wanted) ?? new WeakMap<TaskSpec, SpecDifference>();
-    this.#differences.set(wanted, known);
-    const difference = known.get(actual) ?? compare(wanted, actual);
-    known.set(actual, difference);
-    return difference;
+    return this.#comparer(wanted)(actual);
   }
 }
 

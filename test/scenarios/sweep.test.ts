@@ -18,9 +18,6 @@ const [SAMPLED, STEPS_MIN] = [250, 2_000];
 /** These run once in a pass, which takes all changes that are waiting. In virtual time, each change gets its own. */
 const ONCE_PER_PASS = /readyNodeIds|placeGroup|#keepsVersion|head-table/;
 
-/** These still read a whole list of the spec for each of its volumes. */
-const ONCE_PER_VOLUME = /moved-mounts|withNamesOf/;
-
 /** The uses that the sweep's swarm refuses. A new use must succeed there, or be added here with its reason. */
 const REFUSED: Readonly<Record<string, RegExp>> = {
   'needs an engine':
@@ -85,7 +82,7 @@ it('does no quadratic work for any command, route, call or action in a sick swar
 });
 
 it('does no quadratic work for the lists of a spec', async () => {
-  await expectNothingQuadratic(LOADS['entries in each list of a spec'], ONCE_PER_VOLUME, ({ name }) =>
-    /^swarmctl (service (inspect|plan)|cluster doctor)|^docker \w+ \/services\/:id/.test(name),
+  await expectNothingQuadratic(LOADS['entries in each list of a spec'], ONCE_PER_PASS, ({ name }) =>
+    /^swarmctl (service (inspect|plan)|cluster doctor)|^docker \w+ \/(services\/:id|networks\/prune)/.test(name),
   );
 });

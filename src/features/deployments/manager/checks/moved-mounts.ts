@@ -47,13 +47,14 @@ export function movedMounts(change: Change): readonly Problem[] {
 function movesOf({ stack }: Change, { old, next }: Succession): readonly Move[] {
   const [before, after] = [mountsOf(old.spec?.task), mountsOf(next.spec?.task)];
   // As in `leftDirectories`, only the services of stacks have their directories from files that may differ by accident.
-  const directories = stack === undefined ? [] : writtenDirectories(old.spec).map(({ target }) => target);
+  const directories = new Set(stack === undefined ? [] : writtenDirectories(old.spec).map(({ target }) => target));
   const holdsData = ({ type, source, target, readonly }: Mount): boolean =>
-    type === Mount_Type.BIND ? directories.includes(cleanPath(target)) : source !== '' && !readonly;
+    type === Mount_Type.BIND ? directories.has(cleanPath(target)) : source !== '' && !readonly;
+  const [earlier, later] = [bySource(before), bySource(after)];
   return before.filter(holdsData).flatMap((from) => {
-    const ofSource = after.filter(({ type, source }) => type === from.type && source === from.source);
+    const ofSource = later.get(from.source)?.filter(({ type }) => type === from.type) ?? [];
     if (ofSource.some((mount) => showsSameFiles(mount, from))) return [];
-    const to = ofSource.find((mount) => !before.some((earlier) => showsSameFiles(earlier, mount)));
+    const to = ofSource.find((mount) => !earlier.get(from.source)?.some((one) => showsSameFiles(one, mount)));
     return to === undefined ? [] : { from, to };
   });
 }
@@ -97,6 +98,10 @@ function namedPaths({ tx }: Change, { spec }: Service): ReadonlySet<string> {
 
 function mountsOf(task: TaskSpec | undefined): readonly Mount[] {
   return containerOfSpec(task)?.mounts ?? [];
+}
+
+function bySource(mounts: readonly Mount[]): ReadonlyMap<string, readonly Mount[]> {
+  return Map.groupBy(mounts, ({ source }) => source);
 }
 
 function subpathOf({ volumeOptions }: Mount): string {
