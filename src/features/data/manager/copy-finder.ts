@@ -135,7 +135,7 @@ function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: Cop
   ];
   const isAskedFor = (name: string): boolean =>
     volumes.some((pattern) => slotOfVolume(pattern, name) !== undefined) ||
-    directoriesOf(name).some((directory) => directories.some((other) => areNested(directory, other)));
+    directories.some((other) => directoriesOf(name).some((directory) => areNested(directory, other)));
   const known = [...recorded, ...byName.keys()].filter(
     volumes.length + directories.length === 0 ? isOfSwarm : isAskedFor,
   );

@@ -10,6 +10,7 @@ import {
   type LeftDatabase,
   type ListDataRequest,
 } from '../../../api/index.js';
+import { Pace } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   checkOf,
@@ -59,14 +60,19 @@ export class DataListing {
     if (ageMsMax !== undefined) await this.#survey.refresh(store.view(dataRecords), ageMsMax, signal);
     const lastReportOf = (record: DataRecord) =>
       ageMsMax === undefined ? { note: '' } : this.#survey.lastReportOf(record);
-    return store.view((tx) => {
-      const users = volumeUsers(tx);
-      const backupOf = this.deps.lastBackups(tx);
-      return dataRecords(tx).map((record) => ({
-        ...listed(tx, record, users, lastReportOf(record), backupOf(record.volume)),
-        standby: this.standbys.statusOf(tx, record, users),
-      }));
-    });
+    const [users, backupOf] = store.view((tx) => [volumeUsers(tx), this.deps.lastBackups(tx)] as const);
+    const pace = new Pace(this.deps.clock, signal);
+    const volumes: DataVolume[] = [];
+    for (const record of store.view(dataRecords)) {
+      volumes.push(
+        store.view((tx) => ({
+          ...listed(tx, record, users, lastReportOf(record), backupOf(record.volume)),
+          standby: this.standbys.statusOf(tx, record, users),
+        })),
+      );
+      if (pace.isDue()) await pace.rest();
+    }
+    return volumes;
   }
 }
 
