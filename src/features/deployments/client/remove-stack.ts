@@ -14,7 +14,9 @@ import { nodeTrouble } from '../../data/model/index.js';
 import { isOfStack, isTaskOfStack } from '../../stacks/model/index.js';
 import { type KeptVolume, keptVolumes } from './kept-volumes.js';
 
+/** Each poll lists all tasks of the swarm, so its period grows with their number. */
 const POLL_PERIOD_MS = 250;
+const POLL_MS_PER_TASK = 0.1;
 
 /** If the tasks take longer than this to stop, the event `waiting` is reported once. */
 const SLOW_END_MS = 2 * SECOND_MS;
@@ -54,8 +56,10 @@ export async function removeStack(connection: Connection, stack: string, report:
   const { services: all } = await control.listServices({}, call);
   const services = all.filter(({ spec }) => stackOf(spec) === stack);
   const others = all.filter(({ spec }) => !isOfStack(stack, spec?.annotations, all));
+  let periodMs = POLL_PERIOD_MS;
   const readTasks = async (from: Connection): Promise<readonly Task[]> => {
     const { tasks } = await withRetries(from, () => control.listTasks({}, from.call));
+    periodMs = Math.max(POLL_PERIOD_MS, tasks.length * POLL_MS_PER_TASK);
     return tasks.filter((task) => isTaskOfStack(stack, task, all));
   };
   const [tasks, payloadsAndNetworks] = await Promise.all([readTasks(connection), otherRemovals(connection, stack)]);
@@ -69,7 +73,7 @@ export async function removeStack(connection: Connection, stack: string, report:
   await checkRights(connection, stack, [...serviceRemovalList.values(), ...payloadsAndNetworks.values()]);
   await report({ kind: 'begun', keptVolumes: volumes });
   await removeAll(connection, serviceRemovalList, report);
-  await waitForTasksToEnd(connection, readTasks, report);
+  await waitForTasksToEnd(connection, readTasks, periodMs, report);
   await removeAll(connection, payloadsAndNetworks, report);
 }
 
@@ -151,6 +155,7 @@ async function removeAll({ signal }: Connection, removals: Removals, report: Rep
 async function waitForTasksToEnd(
   connection: Connection,
   readTasks: (from: Connection) => Promise<readonly Task[]>,
+  periodMs: number,
   report: Report<RemovalEvent>,
 ): Promise<void> {
   const { control, clock, signal } = connection;
@@ -180,10 +185,6 @@ async function waitForTasksToEnd(
     hasReportedWait = waitedMs >= SLOW_END_MS;
     return undefined;
   };
-  const down = await pollUntil(poll, {
-    clock,
-    signal,
-    periodMs: POLL_PERIOD_MS,
-  });
+  const down = await pollUntil(poll, { clock, signal, periodMs });
   for (const node of down ?? []) await report({ kind: 'node-down', node });
 }
