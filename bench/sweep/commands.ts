@@ -32,7 +32,7 @@ const WORDS: Readonly<Record<string, (target: Target) => string>> = {
   'node update': ({ nodeId }) => `${nodeId} --label a=b`,
   'node remove': ({ nodeId }) => `${nodeId} --force`,
   'cluster join-token': () => 'worker',
-  'cluster update': () => '--taskhistory 4',
+  'cluster update': () => '--certexpiry 2000h',
   'network create': () => '--name created',
   'volume create': () => 'created --driver csi',
   'volume update': (target) => `${target.idOf('volume')} --availability active`,

@@ -14,6 +14,8 @@ export interface Load {
   readonly usualSize: number;
   /** The workers in the pool `main`. */
   readonly workers?: (size: number) => number;
+  /** The tasks that are kept for each replica. Otherwise the uses that restart 30,000 would leave 150,000. */
+  readonly history?: number;
   /** The services of the stack `shop`. */
   readonly services: (size: number) => Readonly<Record<string, Declared>>;
   /** What happens after its deployment. */
@@ -23,11 +25,16 @@ export interface Load {
 const range = (count: number): readonly number[] => Array.from({ length: count }, (_, at) => at);
 
 export const LOADS: Readonly<Record<string, Load>> = {
-  'replicas run': { usualSize: 3_000, services: (size) => ({ web: { replicas: size } }) },
+  'replicas run': { usualSize: 3_000, history: 1, services: (size) => ({ web: { replicas: size } }) },
   'replicas crash': { usualSize: 50, services: (size) => ({ web: { replicas: size, image: 'crash' } }) },
-  'replicas fit nowhere': { usualSize: 3_000, services: (size) => ({ web: { replicas: size, pool: 'none' } }) },
+  'replicas fit nowhere': {
+    usualSize: 3_000,
+    history: 1,
+    services: (size) => ({ web: { replicas: size, pool: 'none' } }),
+  },
   'replicas wait for a lost node': {
     usualSize: 3_000,
+    history: 1,
     services: (size) => ({ web: { replicas: size, pool: 'lost' } }),
     afterwards: async ({ swarm }) => {
       swarm.loseWorker('lost');

@@ -98,6 +98,7 @@ async function build(load: Load, size: number, shop: Target): Promise<void> {
   const { swarm } = shop;
   for (let at = 0; at < (load.workers?.(size) ?? WORKERS); at++) await swarm.addWorker(`main${at}`, 'main');
   await swarm.addWorker('lost', 'lost');
+  if (load.history !== undefined) await swarmctl(shop, `cluster update --taskhistory ${load.history}`, swarm.signal);
   await shop.complete();
   await deploy(shop);
   await swarm.pass(SETTLE_MS);
