@@ -13,7 +13,7 @@ const WORKERS = 10;
 
 export const NEW_SERVICES = '100 new services in stacks';
 
-/** Virtual times: after which a read and a change are interrupted, and for which the effects of a change count. */
+/** Virtual times: after which a read and a change are interrupted, and for which its effects count at least. */
 const [READ_MS_MAX, CHANGE_MS_MAX, EFFECTS_MS] = [2_000, 4_000, 200];
 
 /** Virtual time in which the largest load starts or stops. */
@@ -129,7 +129,7 @@ async function attempt({ effect, run }: Use, target: Target): Promise<string | u
       throw error;
     })
     .finally(() => timer.cancel());
-  await swarm.pass(effect === 'reads' ? 0 : EFFECTS_MS);
+  await (effect === 'reads' ? swarm.pass(0) : swarm.untilCalm(EFFECTS_MS));
   return refusal;
 }
 

@@ -134,6 +134,15 @@ export class SweptSwarm implements AsyncDisposable {
     return sleep(this.cluster.clock, ms, NEVER);
   }
 
+  /** Lets this time pass again and again, until the manager has been idle for half of it. */
+  async untilCalm(ms: number): Promise<void> {
+    for (let isBusy = true; isBusy; ) {
+      const startMs = this.processorMs();
+      await this.pass(ms);
+      isBusy = this.processorMs() - startMs > ms / 2;
+    }
+  }
+
   /** What follows is the work of a client, until it calls the manager. */
   async asClient(): Promise<void> {
     await this.pass(0);
