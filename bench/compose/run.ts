@@ -90,7 +90,7 @@ try {
   };
   const parts = {
     changed: () =>
-      measure('a changed version, beside Compose (goal: ratio 1.0)', (round) => writeProject(folder, round, true)),
+      measure('a changed version, beside Compose (goal: ratio 0.5)', (round) => writeProject(folder, round, true)),
     unchanged: () => measure('unchanged and without jobs (goal: 2 s more)', () => writeProject(folder, 0, false)),
     gap: () =>
       measure(
