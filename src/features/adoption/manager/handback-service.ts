@@ -172,7 +172,7 @@ async function requestHandback(
 /**
  * Has the volumes' earlier nodes record in the stamps of their copies that these are outdated. A stamp is the file that
  * identifies a volume on a node. The handback removes the data records, so only the stamps can tell a later deployment
- * not to use those copies. Returns a line for the user about each node.
+ * not to use those copies. Returns a line for the user about each node with copies that a prune can delete.
  */
 async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps }: SharedData, signal: AbortSignal) {
   const copies = plan.volumes.flatMap((volume) => {
@@ -188,7 +188,8 @@ async function markOutdated(plan: HandbackPlan, { byName }: NodeAnswers, { deps 
       record && departureOn(record, nodeId),
     );
   }
-  return [...Map.groupBy(copies, ({ nodeId }) => nodeId)].map(([nodeId, own]) => {
+  const prunable = copies.filter(({ directory, hasDriver }) => directory === '' && !hasDriver);
+  return [...Map.groupBy(prunable, ({ nodeId }) => nodeId)].map(([nodeId, own]) => {
     const node = deps.store.view((tx) => nodeName(tx, nodeId));
     const prune = commandLine(argv`swarmctl data prune ${own.map(({ name }) => name)} --node ${node}`);
     return `${node} keeps outdated copies; to delete them: ${prune}`;
