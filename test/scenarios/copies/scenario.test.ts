@@ -23,3 +23,11 @@ it.each([
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.stepsBack).toBeGreaterThan(0);
 });
+
+it.each([
+  ['offers no prune of a folder that Compose has left', 7300662],
+  ['names no loss of a volume that no task has created', 7300905],
+])('%s (seed %i)', async (_, seed) => {
+  const { seen } = await runCopies({ seed, tailLines: 60 });
+  expect(seen?.rows).toBeGreaterThan(0);
+});

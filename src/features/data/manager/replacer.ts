@@ -348,9 +348,11 @@ function replaced(
     { sight, hasAside },
     leavesNoCopy ? departure(why.cause, undefined) : why,
   );
+  const place = { nodeId, name: volume };
+  const noted = withCopy(switched, copyAt(switched, place), { isUncreated: sight?.exists === false });
   const undo = create(UndoSchema, { copyId: homeCopy(before)?.id ?? '', restoreId, server: lastServer(record) });
   const next = {
-    ...recordAfterAssigning(withOutdatedOn(switched, used), nodeId),
+    ...recordAfterAssigning(withOutdatedOn(noted, used), nodeId),
     restoreId: '',
     isNew: true,
     undo: leavesHome(arrival) || hasAside ? undo : undefined,

@@ -8,7 +8,16 @@ import {
   TaskState,
   type DataLoss,
 } from '../../../../api/index.js';
-import { copiesOf, localVolumesOf, lossOf, nodeTrouble, type LossAdvice } from '../../../data/model/index.js';
+import {
+  copiesOf,
+  copyAt,
+  dataRecord,
+  isUncreated,
+  localVolumesOf,
+  lossOf,
+  nodeTrouble,
+  type LossAdvice,
+} from '../../../data/model/index.js';
 import type { Change } from './change.js';
 
 /**
@@ -36,6 +45,8 @@ export function leftCopy(
   const isInUse = facts.tasks.some(
     (task) => task.nodeId === nodeId && taskState(task) === TaskState.RUNNING && localVolumesOf(task).includes(volume),
   );
+  const record = dataRecord(tx, volume);
+  if (!isInUse && record && isUncreated(record, copyAt(record, { nodeId, name: volume }))) return undefined;
   const isSeen = isInUse && nodeTrouble(node) !== 'down';
   return lossOf({ ...copy, isSeen }, DataLoss_Fate.LEFT_BEHIND, outcome, advice);
 }
