@@ -272,6 +272,17 @@ describe('the default', () => {
     expect(await swarm.said('data ls')).toContain('rounds wait for the budget for pauses');
   });
 
+  it('soon tries such a volume again, because its node may only have been overloaded', async () => {
+    const swarm = await StandbySwarm.begin();
+    const { pauseMs } = swarm.home.executor.localVolumes.standbys;
+    pauseMs.set('shop_pg', 2_000);
+    await swarm.pass(8);
+    expect(swarm.holders()).toEqual([]);
+    pauseMs.clear();
+    await swarm.pass(15);
+    expect((await swarm.listed()).at).toBeDefined();
+  });
+
   it('keeps the last instant, and warns, if the pauses of a volume become too long', async () => {
     const swarm = await copied();
     swarm.home.executor.localVolumes.standbys.pauseMs.set('shop_pg', 2_000);

@@ -63,8 +63,8 @@ const FAILURES_MAX = 3;
 /** The interval at which volumes are measured, and standbys are checked for changes by other programs. */
 const SURVEY_MS = HOUR_MS;
 
-/** A volume that needs too long a pause is tried again after this time. Its first copy is made again then. */
-const SLOW_RETRY_MS = 24 * HOUR_MS;
+/** When a volume that needs too long a pause gets its first copy again. Its node may only have been overloaded. */
+const SLOW_BACK_OFF = { factorMs: 10 * MINUTE_MS, maxMs: 24 * HOUR_MS };
 
 const ASK_ANYWAY = `to keep one anyway, give the volume the label ${STANDBY_LABEL}: "on"`;
 
@@ -96,6 +96,7 @@ export class StandbyUnit {
   #spending = NOTHING_SPENT;
   #budget: keyof Spending | undefined;
   #failure = { count: 0, text: '' };
+  #slowExclusions = 0;
   #surveyedMs = -Infinity;
 
   constructor(
@@ -320,7 +321,7 @@ export class StandbyUnit {
     const why = `${slowVolume} needs a pause of over ${Number(order.pauseMsMax) / 1_000} s; ${isByDefault ? ASK_ANYWAY : 'a replicated group needs none'}`;
     // A volume that has a standby keeps it, and the unit's instant with it.
     const isHopeless = this.#failure.count + 1 >= FAILURES_MAX && !this.target?.rounds.has(slowVolume);
-    if (isHopeless) this.#exclude(slowVolume, why, SLOW_RETRY_MS);
+    if (isHopeless) this.#exclude(slowVolume, why, backOffMs(++this.#slowExclusions, SLOW_BACK_OFF));
     throw refusal(why);
   }
 
