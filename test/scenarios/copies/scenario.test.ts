@@ -27,6 +27,7 @@ it.each([
 it.each([
   ['offers no prune of a folder that Compose has left', 7300662],
   ['names no loss of a volume that no task has created', 7300905],
+  ['takes no consent from before the record was made anew', 7301377],
 ])('%s (seed %i)', async (_, seed) => {
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.rows).toBeGreaterThan(0);

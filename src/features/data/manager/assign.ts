@@ -29,6 +29,7 @@ import {
   copyAt,
   currentCopies,
   dataRecord,
+  dataResourceOf,
   departure,
   firstRecord,
   homeCopy,
@@ -245,7 +246,8 @@ function lossesOf(
       text: copy.isSeen ? 'to return to it' : `to return to it ${whenNodeReturns(tx, copy)}`,
       command: commandLine(argv`swarmctl data assign ${volumes} --node ${copy.hostname}`),
     },
-    request: nodeId,
+    // A copy can outlive its record, and get the same id in the next one.
+    request: `${nodeId} ${dataResourceOf(tx, copy.volume)?.id}`,
   }));
   return [
     ...lossesOfDirectories(copies),

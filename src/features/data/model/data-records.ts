@@ -7,6 +7,7 @@ import {
   taskState,
   TaskState,
   type DataRecord,
+  type Resource,
   type Service,
   type Task,
 } from '../../../api/index.js';
@@ -37,8 +38,12 @@ const KIND = { name: DATA_KIND, description: 'The nodes of local volumes, for sw
 
 /** The record that says on which node the volume is. Undefined if the volume has none. */
 export function dataRecord(tx: ReadTransaction, volume: string): DataRecord | undefined {
-  const [resource] = tx.find('resource', by.name(dataResourceName(volume)));
+  const resource = dataResourceOf(tx, volume);
   return resource && dataRecordIn(resource);
+}
+
+export function dataResourceOf(tx: ReadTransaction, volume: string): Resource | undefined {
+  return tx.find('resource', by.name(dataResourceName(volume)))[0];
 }
 
 /** All records, sorted by volume. */
