@@ -21,7 +21,7 @@ export const DEEDS: Readonly<Record<Action, Deed>> = {
   'crash a task': async (user) => crashTask(user),
   move: (user) => {
     const volume = user.pick(user.volumes);
-    const line = `data move ${volume} --to ${otherNode(user, volume)} ${user.pick(['', '--replace'])}`;
+    const line = `data move ${volume} --to ${user.otherNode(volume)} ${user.pick(['', '--replace'])}`;
     return user.attempt(() => line);
   },
   'back up': (user) => user.backUp(),
@@ -29,7 +29,7 @@ export const DEEDS: Readonly<Record<Action, Deed>> = {
   undo: (user) => user.attempt(() => `data restore ${user.restored?.join(' ')} --undo`),
   assign: (user) => {
     const volume = user.pick(user.volumes);
-    const line = `data assign ${volume} --node ${otherNode(user, volume)}`;
+    const line = `data assign ${volume} --node ${user.otherNode(volume)}`;
     return user.attempt(() => line);
   },
   prune: (user) => {
@@ -118,13 +118,6 @@ function volumesOn(user: CopiesUser, node: string) {
   return user.stage.executorOf(node).localVolumes.volumes;
 }
 
-/** Another node than the volume's, if there is one. A node that has joined again counts as another. */
-function otherNode(user: CopiesUser, volume: string): string {
-  const home = [...user.stage.application.places.values()].find(({ name }) => name === volume)?.node;
-  const active = user.nodesUp.filter((node) => node !== MANAGER || !user.sparesManager);
-  return user.pick(active.filter((node) => node !== home || node === user.rejoined)) ?? user.pick(active);
-}
-
 /** Cuts the power of a worker, one with data if there is any, and waits until the swarm has noticed. */
 async function loseNode(user: CopiesUser): Promise<string> {
   const { stage } = user;
@@ -150,7 +143,7 @@ function loseVolume(user: CopiesUser): void {
 
 async function restore(user: CopiesUser): Promise<void> {
   const volume = user.pick(user.volumes);
-  const byName = [volume, volume, `${volume} --to ${otherNode(user, volume)}`];
+  const byName = [volume, volume, `${volume} --to ${user.otherNode(volume)}`];
   const lines = [
     ...(user.shape.hasBackups ? [...byName, ...(isGroup(user.shape) ? [user.volumes.join(' ')] : [])] : []),
     ...(user.missing === undefined ? [] : [`--stack ${user.stack}`, `--stack ${user.stack}`]),

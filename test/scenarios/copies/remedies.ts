@@ -6,6 +6,7 @@ import { placeOf } from '../judge/copies.js';
 import type { CopiesUser, Followed, Printed } from './user.js';
 
 const PLACEHOLDER = /\bNODE\b/g;
+const MOVE_TO_PLACEHOLDER = /(data move (\S+) --to )NODE\b/g;
 
 interface Offer {
   readonly line: string;
@@ -91,7 +92,7 @@ function offersIn(user: CopiesUser, text: string, mayFail: boolean): readonly Of
   // Such a command is a later step, and is refused without the first.
   const isLater = (line: string): boolean => text.includes(`remove the stack, and run swarmctl ${line}`);
   const named = linesOf(remediesIn(text)).filter((line) => !isLater(line));
-  const filled = linesOf(remediesIn(text.replace(PLACEHOLDER, () => nodeFor(user))));
+  const filled = linesOf(remediesIn(withNodes(user, text)));
   return [...new Set(filled)].map((line) => ({
     line,
     mayFail: mayFail || !named.includes(line) || lacksNamedBackup(user, text, line),
@@ -108,6 +109,13 @@ function lacksNamedBackup(user: CopiesUser, text: string, line: string): boolean
 function linesOf(remedies: ReturnType<typeof remediesIn>): readonly string[] {
   const lines = remedies.flatMap((remedy) => (remedy.kind === 'swarmctl' ? remedy.args.join(' ') : []));
   return lines.filter((line) => !/--to-compose|^node promote|^cluster /.test(line));
+}
+
+/** Nobody moves a volume to the node that has it. */
+function withNodes(user: CopiesUser, text: string): string {
+  return text
+    .replace(MOVE_TO_PLACEHOLDER, (_, move: string, volume: string) => move + user.otherNode(volume))
+    .replace(PLACEHOLDER, () => nodeFor(user));
 }
 
 function nodeFor(user: CopiesUser): string {

@@ -115,6 +115,13 @@ export class CopiesUser extends ShellUser<WritingStage<ShapedApplication>, Copie
     );
   }
 
+  /** Another node than the volume's, if there is one. A node that has joined again counts as another. */
+  otherNode(volume: string): string {
+    const home = [...this.stage.application.places.values()].find(({ name }) => name === volume)?.node;
+    const active = this.nodesUp.filter((node) => node !== NODES[0] || !this.sparesManager);
+    return this.pick(active.filter((node) => node !== home || node === this.rejoined)) ?? this.pick(active);
+  }
+
   /** Whether the wanted containers run, and no others. */
   get isAtRest(): boolean {
     const { running } = this.stage.writers;

@@ -189,7 +189,10 @@ export class Judge {
   /** Call it when the last command has had its effect: no server may see all that it has claimed to leave behind. */
   checkWarnings(): void {
     for (const loss of this.#unchecked) {
-      const served = this.world.served().find(({ files }) => contains(files, this.filesOf(loss)));
+      // What a restore says of one volume stays true if another stack has taken the same files into its own.
+      const isOfRestore = loss.id === '' && loss.kind === DataLoss_Kind.DATA;
+      const rivals = this.world.served().filter(({ name }) => !isOfRestore || name === loss.name);
+      const served = rivals.find(({ files }) => contains(files, this.filesOf(loss)));
       if (served !== undefined) this.#breaksBy(loss, `${placeOf(served)} is served, and has it all`);
     }
     this.#unchecked = [];
