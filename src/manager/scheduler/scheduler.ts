@@ -86,9 +86,12 @@ export class Scheduler implements Component {
     return fitOf(this.#state, task);
   }
 
-  /** Why the node would refuse the task even if it had the task's local volumes; undefined if it would not. */
-  obstacleOn(nodeId: string, task: Task): string | undefined {
-    return obstacleOn(this.#state, nodeId, task);
+  /**
+   * Why the node would refuse the task even if it had the task's local volumes; undefined if it would not.
+   * @param mayShare whether another member of its replicated group may be there too.
+   */
+  obstacleOn(nodeId: string, task: Task, mayShare = false): string | undefined {
+    return obstacleOn(this.#state, nodeId, task, mayShare);
   }
 
   /** A scheduler on a copy of the cluster's current state. */

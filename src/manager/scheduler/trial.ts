@@ -46,9 +46,9 @@ export function fitOf(state: ClusterState, task: Task): (nodeId: string) => bool
   };
 }
 
-export function obstacleOn(state: ClusterState, nodeId: string, task: Task): string | undefined {
+export function obstacleOn(state: ClusterState, nodeId: string, task: Task, mayShare = false): string | undefined {
   const info = state.node(nodeId);
-  const fellows = state.affinities.members.fellowsOf(serviceNameOf(task), task.slot);
+  const fellows = mayShare ? undefined : state.affinities.members.fellowsOf(serviceNameOf(task), task.slot);
   return info && state.pipeline(task, { data: { nodeId, why: '' }, fellows }).refusal(info)?.detail;
 }
 

@@ -79,8 +79,9 @@ export function checkGroups(tx: ReadTransaction, mode: RestoreMode, volumes: rea
   const lost = targetsOf(places.filter(({ homeId }) => isNodeLost(tx, homeId)));
   // What one restore has switched goes back together. A member whose volume was gone has nothing to return to.
   const restoreIds = new Set(places.map(({ volume }) => dataRecord(tx, volume)?.undo?.restoreId));
-  const isOneUndo = mode === RestoreMode.UNDO && places.length > 1 && restoreIds.size === 1;
-  checkMembersOfRestore(tx, targetsOf(places), lost, isOneUndo);
+  const isUndo = mode === RestoreMode.UNDO;
+  const mayStopAll = isUndo && places.length > 1 && restoreIds.size === 1;
+  checkMembersOfRestore(tx, targetsOf(places), lost, { mayStopAll, mayShare: isUndo });
 }
 
 /** Warns if the restore covers only some members of a replicated group, because the others keep their newer data. */

@@ -20,7 +20,7 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { checkUndoIsNewest, successorWarnings } from '../../data/manager/index.js';
+import { checkUndoIsNewest, sharedNodeWarnings, successorWarnings } from '../../data/manager/index.js';
 import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn, undoCopy } from '../../data/model/index.js';
 import {
@@ -131,9 +131,12 @@ export class RestorePlanner {
       this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
       this.#plan.notices.push(...changing.flatMap((one) => newerCopyWarnings(one, copies)).map(warningNotice));
     }
-    for (const { volume, nodeId, incoming } of switches ? changing.map(placeOf) : []) {
+    for (const { volume, homeId, nodeId, incoming } of switches ? changing.map(placeOf) : []) {
       const chosen = { nodeId, name: incoming || volume };
-      const warnings = deps.store.view((tx) => successorWarnings(tx, volume, copies, chosen));
+      const warnings = deps.store.view((tx) => [
+        ...successorWarnings(tx, volume, copies, chosen),
+        ...(isUndo && homeId !== nodeId ? sharedNodeWarnings(tx, nodeId, [volume]) : []),
+      ]);
       this.#plan.notices.push(...warnings.map(warningNotice));
     }
     const restore = create(RestoreSchema, {

@@ -148,7 +148,7 @@ function responseWith(notices: Notice[], losses: DataLoss[]): AssignDataResponse
 }
 
 /** A member may always run where its volumes are, so nothing else keeps it off the node of another member. */
-function sharedNodeWarnings(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
+export function sharedNodeWarnings(tx: ReadTransaction, nodeId: string, volumes: readonly string[]): readonly string[] {
   const node = nodeName(tx, nodeId);
   const all = withCompanions(tx, volumes);
   const harm = `the loss of ${node} would stop both, and take the writes that only they have. Choose a node without a member, or add one`;

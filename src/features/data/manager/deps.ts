@@ -34,7 +34,7 @@ export interface DataDeps {
   readonly log: FeatureLog;
   readonly tunnels: TunnelOpener;
   /** Why the scheduler would not put the task on the node even if the task's volumes were there. */
-  readonly obstacleOn: (nodeId: string, task: Task) => string | undefined;
+  readonly obstacleOn: (nodeId: string, task: Task, mayShare?: boolean) => string | undefined;
   /** Returns a function that looks up the last backup of a volume. */
   readonly lastBackups: (tx: ReadTransaction) => LastBackupLookup;
   readonly adopted?: AdoptedVolumes;

@@ -1,4 +1,5 @@
 /** Local volumes that tasks stay with: the Data service, moves, and findings. */
+export { sharedNodeWarnings } from './assign.js';
 export { askForChanges } from './changed-files.js';
 export { dataFindings } from './findings.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';

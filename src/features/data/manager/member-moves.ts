@@ -68,16 +68,17 @@ export function neededMemberWarnings(
  * majority from its group. A restore of all members that run sets the whole group back, which needs that outage.
  * @param lost those of the targets whose volumes have lost their node. The restore chooses for them, or warns.
  * @param mayStopAll whether the outage is needed even if some members keep running.
+ * @param mayShare whether the members return to their own files, wherever the others are. The plan then warns.
  */
 export function checkMembersOfRestore(
   tx: ReadTransaction,
   targets: VolumePlaces,
   lost: VolumePlaces,
-  mayStopAll: boolean,
+  { mayStopAll, mayShare }: Readonly<Record<'mayStopAll' | 'mayShare', boolean>>,
 ): void {
   for (const group of groupsAffectedBy(tx, targets, lost)) {
-    const { members, stops, placements } = group;
-    const objection = objectionTo({ stops: !mayStopAll && takesMajority(group) ? stops : [], placements }, members);
+    const stops = !mayStopAll && takesMajority(group) ? group.stops : [];
+    const objection = objectionTo({ stops, ...(!mayShare && { placements: group.placements }) }, group.members);
     if (objection !== undefined) throw refusal(objectionWords(tx, 'restore', objection));
   }
 }

@@ -27,6 +27,7 @@ import {
   DIRECTORY_LABEL,
   firstRecord,
   homeCopy,
+  isAsideName,
   isMoving,
   isNodeLost,
   isStandbyName,
@@ -160,8 +161,10 @@ export class Replacer {
    */
   checkTargets(tx: ReadTransaction, replacements: readonly Replacement[]): void {
     const leaving = replacements.filter((one) => leavesHome(one) && !isNodeLost(tx, one.homeId));
-    for (const { volume, nodeId } of leaving) {
-      checkServicesCanRun(tx, { volumes: [volume], nodeId }, this.deps.obstacleOn);
+    for (const { volume, nodeId, incoming } of leaving) {
+      // A member may always return to its own files, as by `data assign`, also beside another member.
+      const isReturn = incoming === '' || isAsideName(incoming);
+      checkServicesCanRun(tx, { volumes: [volume], nodeId }, (id, task) => this.deps.obstacleOn(id, task, isReturn));
     }
   }
 
