@@ -28,6 +28,9 @@ it.each([
   ['offers no prune of a folder that Compose has left', 7300662],
   ['names no loss of a volume that no task has created', 7300905],
   ['takes no consent from before the record was made anew', 7301377],
+  ['offers no standby that spreading has deleted', 7501205],
+  ['undoes a restore of a member that has shared its node', 7501356],
+  ['fails over by name if the stack no longer mounts the volume', 7501864],
 ])('%s (seed %i)', async (_, seed) => {
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.rows).toBeGreaterThan(0);

@@ -39,6 +39,7 @@ import {
   tasksOfVolume,
   volumePatterns,
   withLeftOn,
+  withoutStandby,
   withReplicasOn,
   withRunOn,
 } from '../model/index.js';
@@ -62,7 +63,7 @@ export function spreadOut(tx: WriteTransaction, serviceId: string, { random, clo
     if (users.some(({ spec }) => staysWithData(spec))) continue;
     if (!outgrowsRecord(service, record) && !isNeededElsewhere(tx, volume, record.nodeId)) continue;
     removeResource(tx, dataResourceName(volume));
-    putSpreadRecord(tx, random, record);
+    putSpreadRecord(tx, random, withoutStandby(record));
   }
   for (const volume of copiedVolumes(service)) {
     if (dataRecord(tx, volume) !== undefined || externalRecord(tx, volume)?.isShared === true) continue;

@@ -5,11 +5,14 @@ import {
   DataLossSchema,
   minuteText,
   msFromTimestamp,
+  stackOf,
   type DataLoss,
   type DataRecord,
   type Finding,
+  type Service,
 } from '../../../../api/index.js';
-import { argv, commandLine, listOf, remedy, type Remedy } from '../../../../base/index.js';
+import { argv, commandLine, listOf, remedy, type Argv, type Remedy } from '../../../../base/index.js';
+import { isDeclared } from '../../../../specs/job-kinds.js';
 import { withLossId } from '../../../../specs/losses.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import {
@@ -17,6 +20,7 @@ import {
   dataRecords,
   isNodeLost,
   nodeTrouble,
+  servicesOf,
   STANDBY_LABEL,
   standbyOf,
   usableStandby,
@@ -70,8 +74,18 @@ export function failoverRemedy(
   const backup = backupsMs.length === 0 ? '' : ` (the last backup is of ${minuteText(Math.min(...backupsMs))})`;
   return remedy(
     `${node} has ${data}${time}${backup}; to continue there, without later writes:`,
-    argv`swarmctl data restore --stack ${first.stack}`,
+    failoverCommand(tx, records),
   );
+}
+
+/** `--stack` covers only the volumes that the stack's services mount by now. */
+function failoverCommand(tx: ReadTransaction, records: readonly DataRecord[]): Argv {
+  const stack = records[0]?.stack ?? '';
+  const volumes = records.map(({ volume }) => volume);
+  const isOfStack = (service: Service): boolean => isDeclared(service) && stackOf(service.spec) === stack;
+  return volumes.every((volume) => servicesOf(tx, [volume]).some(isOfStack))
+    ? argv`swarmctl data restore --stack ${stack}`
+    : argv`swarmctl data restore ${volumes}`;
 }
 
 /** The standby copies of removed volumes, if their tasks are to continue on other files. */
@@ -87,7 +101,7 @@ export function passedStandbyLosses(tx: ReadTransaction, volumes: readonly strin
       hostname,
       text: `${hostname} has a standby copy of ${volume}, which would be set aside unused`,
       remedy: 'to continue on it instead',
-      remedyCommand: commandLine(argv`swarmctl data restore --stack ${record.stack}`),
+      remedyCommand: commandLine(failoverCommand(tx, [record])),
     });
   });
 }
@@ -101,7 +115,7 @@ export function standbyLosses(tx: ReadTransaction, nodeId: string): DataLoss[] {
     const text = `${hostname} has a standby copy of ${record.volume}, which is not encrypted, and stays on its disk`;
     const loss = create(DataLossSchema, { fate: DataLoss_Fate.LEFT_BEHIND, name: standby.name, hostname, text });
     if (usableStandby(record) === undefined || !isNodeLost(tx, record.nodeId)) return loss;
-    const remedyCommand = commandLine(argv`swarmctl data restore --stack ${record.stack}`);
+    const remedyCommand = commandLine(failoverCommand(tx, [record]));
     return withLossId(
       { ...loss, remedy: 'it may be the last copy; to use it, first run', remedyCommand },
       `${standby.id} node rm`,
