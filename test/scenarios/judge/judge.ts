@@ -68,6 +68,8 @@ export class Judge {
   readonly #expected = new Map<string, Rows>();
   /** By dataset: the files of its last server. */
   readonly #lastServed = new Map<string, readonly string[]>();
+  /** The files on which a server has run. */
+  readonly #used = new WeakSet<readonly string[]>();
   readonly #consents: Consent[] = [];
   /** By place: the last files of a copy that was destroyed. A warning may still name it. */
   readonly #destroyed = new Map<string, Copy>();
@@ -118,6 +120,7 @@ export class Judge {
     this.#expected.set(dataset, new Map([...rows].filter(([series]) => this.#datasets.get(series) === dataset)));
     const last = this.#lastServed.get(dataset);
     this.#lastServed.set(dataset, copy.files);
+    this.#used.add(copy.files);
     if (missing.size === 0) {
       for (const consent of this.#consents) if (consent.isStanding && consent.copy.files === last) consent.copy = copy;
       return;
@@ -140,7 +143,7 @@ export class Judge {
     const line = args.join(' ');
     const isNamed = args.some((word) => word.split(',').includes(id)) && !this.#spentIds.has(id);
     const isOwnConsent = kind === DataLoss_Kind.REPLICA || OWN_CONSENT.test(line);
-    if (isNamed && loss.isUncertain && this.world.answers?.(loss.hostname) === true) this.#unasked.add(loss);
+    if (isNamed && loss.isUncertain && this.#couldBeKnown(loss)) this.#unasked.add(loss);
     if (id === '' ? isOwnConsent : isNamed) this.hear(loss);
   }
 
@@ -155,7 +158,11 @@ export class Judge {
     const files = (copy?.files ?? []).filter((file) => paths.length === 0 || isNamed(file));
     this.seen.warnings++;
     this.#warned.set(loss, files);
-    if (files.length === 0 && !loss.isUncertain)
+    // No node looks into a folder of its host, where anybody may have put files.
+    const isFolder = this.world
+      .copies()
+      .some((one) => one.name.startsWith('/') && one.name !== name && one.files === copy?.files);
+    if (files.length === 0 && !loss.isUncertain && !isFolder)
       this.breaks('false warning', `${place} has no such files: ${loss.text}`);
     if (copy === undefined) return;
     const allowsDeletion = fate === DataLoss_Fate.DELETED;
@@ -261,6 +268,12 @@ export class Judge {
   check(): void {
     const [first] = this.breaches;
     if (first !== undefined) throw new Error(`${first.rule}: ${first.text}`);
+  }
+
+  /** No node can tell whether another copy contains files that came from a backup, and have not been used since. */
+  #couldBeKnown({ name, hostname }: DataLoss): boolean {
+    const { files = [] } = this.world.copies().find((one) => one.name === name && one.node === hostname) ?? {};
+    return this.world.answers?.(hostname) === true && (files.length === 0 || this.#used.has(files));
   }
 
   #breaksBy({ isUncertain, text }: DataLoss, truth: string): void {
