@@ -31,6 +31,7 @@ it.each([
   ['offers no standby that spreading has deleted', 7501205],
   ['undoes a restore of a member that has shared its node', 7501356],
   ['fails over by name if the stack no longer mounts the volume', 7501864],
+  ['claims no undo to a folder that a move has replaced', 7600102],
 ])('%s (seed %i)', async (_, seed) => {
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.rows).toBeGreaterThan(0);

@@ -142,6 +142,11 @@ export function placeReturns(tx: ReadTransaction, volumes: readonly string[], pl
       const own = undoCopy(record);
       if (volume !== first && record.nodeId === nodeId) continue;
       if (own?.nodeId !== nodeId) throw separationRefusal(tx, first, [record], nodeId);
+      if (own.name === '') {
+        throw refusal(
+          `the earlier files of ${volume} are in the folder ${own.directory} on ${hostname}, which is no longer a volume: copy what you need from there`,
+        );
+      }
       placed.set(volume, placedVolume(tx, volume, nodeId, own.name === volume ? '' : own.name, plan));
     }
   }
