@@ -37,6 +37,8 @@ interface Consent {
   /** It follows the rows if they move. */
   copy: Copy;
   readonly rows: Map<string, number>;
+  /** How many rows had been written when it was given. */
+  readonly afterRows?: number;
   /** It also covers what is written to the copy, until the copy gets other files or is served at the end of a round. */
   isStanding: boolean;
   allowsStepBack: boolean;
@@ -127,8 +129,11 @@ export class Judge {
     }
     this.seen.stepsBack++;
     const consents = this.#consents.filter(({ allowsStepBack }) => allowsStepBack);
-    // The copy has other files now, or is in use again.
-    for (const consent of consents) if (consent.copy.files === copy.files) consent.isStanding = false;
+    // The copy has other files now, or is in use again. But a command may have named it just before its first server.
+    const isOfTheseFiles = (consent: Consent): boolean =>
+      consent.afterRows === this.seen.rows && lacking(consent.rows, rows).size === 0;
+    for (const consent of consents)
+      if (consent.copy.files === copy.files && !isOfTheseFiles(consent)) consent.isStanding = false;
     const untold = withoutConsent(missing, consents);
     if (untold.size === 0) return;
     const holders = this.world.copies().filter(({ files }) => lacking(untold, rowsIn(files)).size === 0);
@@ -167,7 +172,8 @@ export class Judge {
     if (copy === undefined) return;
     const allowsDeletion = fate === DataLoss_Fate.DELETED;
     const isStanding = paths.length === 0;
-    this.#consents.push({ copy, rows: rowsIn(files), isStanding, allowsStepBack: true, allowsDeletion });
+    const afterRows = this.seen.rows;
+    this.#consents.push({ copy, rows: rowsIn(files), afterRows, isStanding, allowsStepBack: true, allowsDeletion });
   }
 
   /** The files that a copy had when the user was warned of it. */
