@@ -33,6 +33,7 @@ async function build() {
     'scripts/generate-codecs.ts',
     'scripts/generate-scripts.ts',
     'scripts/package/licences.ts',
+    'scripts/prune-types.mjs',
     'tsconfig.json',
     'tsconfig.build.json',
     ...filesBelow('proto'),

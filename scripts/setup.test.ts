@@ -65,6 +65,7 @@ function checkout(more: Readonly<Record<string, string>> = {}, name = 'setup-'):
           'scripts/generate-codecs.ts',
           'scripts/generate-scripts.ts',
           'scripts/package/licences.ts',
+          'scripts/prune-types.mjs',
         )
         .map((name) => [name, '']),
     ),
