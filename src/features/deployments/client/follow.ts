@@ -4,12 +4,13 @@ import {
   isRunnable,
   msFromTimestamp,
   WatchActionKind,
+  type DeployedService,
   type Deployment,
   type Task,
 } from '../../../api/index.js';
 import { canceled, Code, LinkedController, SECOND_MS, SwarmError, WakeUp } from '../../../base/index.js';
 import { pollBy, withRetries, type Connection, type Report } from '../../connection.js';
-import { endOfLog } from '../../logs/model/end-of-log.js';
+import { endOfLog, endOfStoredLog } from '../../logs/model/end-of-log.js';
 import { failedUrls } from '../../proxy/model/url-checks.js';
 import {
   DEPLOYMENT_KIND,
@@ -141,12 +142,24 @@ export async function failedTasksOf(
       culprit !== undefined && (isUndone || failsRequests || blamedId)
         ? culprit.id
         : `${failed.name}.${failed.endedSlot}`;
-    const log =
-      culprit === undefined ? { lastLines: [] } : await endOfLog(connection.logs, culprit.id, connection.signal);
+    const log = await logOfFailure(connection, failed, culprit);
     const lastLines = await hidden.lines(connection, log.lastLines);
     failedTasks.push({ service: failed.name, task, ...log, lastLines });
   }
   return failedTasks;
+}
+
+/** With `max_attempts`, a replica keeps so few tasks that those of a rollback push the failed one out at once. */
+async function logOfFailure(
+  { logs, storedLogs, signal }: Connection,
+  { name: service, endedTaskIds }: DeployedService,
+  culprit: Task | undefined,
+): ReturnType<typeof endOfLog> {
+  const log = culprit === undefined ? { lastLines: [] } : await endOfLog(logs, culprit.id, signal);
+  const taskId = culprit?.id ?? endedTaskIds.at(-1);
+  if (log.lastLines.length > 0 || taskId === undefined) return log;
+  const lastLines = await endOfStoredLog(storedLogs, { service, taskId }, signal);
+  return lastLines.length > 0 ? { lastLines } : log;
 }
 
 function newestUntil(endMs: number, tasks: readonly Task[]): Task | undefined {
