@@ -6,12 +6,13 @@ import {
   DataLossSchema,
   type DataLoss,
   type Service,
+  type VolumeUse,
 } from '../../../api/index.js';
 import { fellowMembers, storedFellows, memberOf } from '../../../specs/members.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { homeCopy, isUncreated } from './copy-list.js';
 import { homeName } from './data-record.js';
-import { dataRecord, servicesOf } from './data-records.js';
+import { dataRecord, dataRecords, servicesOf } from './data-records.js';
 import { mountsOfVolume, writtenMounts } from './database-mounts.js';
 import { volumeInSlot, volumePattern } from './local-volumes.js';
 
@@ -68,7 +69,8 @@ export const NOT_AS_PRIMARY = 'first make another member the primary, because re
 export function lossesOfFellows(tx: ReadTransaction, volumes: readonly string[]): DataLoss[] {
   const endangered = new Map<string, string>();
   for (const volume of volumes.filter((one) => !isKnownToRefill(tx, one)))
-    for (const fellow of fellowVolumes(tx, volume)) if (!volumes.includes(fellow)) endangered.set(fellow, volume);
+    for (const fellow of [...fellowVolumes(tx, volume), ...formerFellows(tx, volume)])
+      if (!volumes.includes(fellow)) endangered.set(fellow, volume);
   return [...endangered].flatMap(([fellow, volume]) => {
     const record = dataRecord(tx, fellow);
     if (record === undefined || isUncreated(record, homeCopy(record))) return [];
@@ -102,6 +104,15 @@ export function lossesOfNewGroups(
     });
   });
   return [...new Map(losses.map((loss) => [loss.name, loss])).values()];
+}
+
+/** Once a stack is removed, only the same image at the same path shows that its volumes may be those of a group. */
+function formerFellows(tx: ReadTransaction, volume: string): readonly string[] {
+  const { uses = [] } = dataRecord(tx, volume) ?? {};
+  if (servicesOf(tx, [volume]).length > 0) return [];
+  const isAlike = ({ stack, image, target }: VolumeUse): boolean =>
+    stack !== '' && uses.some((use) => use.stack === stack && use.image === image && use.target === target);
+  return dataRecords(tx).flatMap((other) => (other.uses.some(isAlike) ? other.volume : []));
 }
 
 function lossOfFellow(fellow: string, hostname: string, volume: string): DataLoss {
