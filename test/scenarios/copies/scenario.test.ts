@@ -33,6 +33,7 @@ it.each([
   ['fails over by name if the stack no longer mounts the volume', 7501864],
   ['claims no undo to a folder that a move has replaced', 7600102],
   ['names the members that an empty primary would wipe under Compose', 7900299],
+  ['knows those members although their backup job was removed last', 7901338],
 ])('%s (seed %i)', async (_, seed) => {
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.rows).toBeGreaterThan(0);

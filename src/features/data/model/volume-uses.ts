@@ -10,6 +10,7 @@ import {
   type VolumeUse,
 } from '../../../api/index.js';
 import { compareTexts } from '../../../base/index.js';
+import { isCronJob } from '../../../specs/job-kinds.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { accountDigests } from './accounts.js';
@@ -52,8 +53,11 @@ export function withUses(tx: ReadTransaction, record: DataRecord, users: VolumeU
       (use) => !servers.some((one) => one.service === use.service && one.target === use.target),
     ),
   );
-  const hasOwner = services.some(({ spec }) => stackOf(spec) === stack);
-  const earlier = hasOwner || stack === '' ? [] : record.uses.filter((use) => use.stack === stack);
+  // While a stack is removed, its backup job may be the last to go. That must not erase the uses of the others.
+  const hasOwner = services.some((service) => stackOf(service.spec) === stack && !isCronJob(service));
+  const isEarlier = (use: VolumeUse): boolean =>
+    use.stack === stack && !services.some((service) => nameOf(service) === use.service);
+  const earlier = hasOwner || stack === '' ? [] : record.uses.filter(isEarlier);
   const rest = [...others, ...earlier.map((use) => ({ ...use, serverDirectory: '' }))].sort(
     (a, b) =>
       Number(b.stack === stack) - Number(a.stack === stack) ||
