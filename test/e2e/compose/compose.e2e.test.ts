@@ -286,7 +286,9 @@ requires(NEEDED)('the Compose project in examples/shop', () => {
     expect(await fromLaptop('--context ci cluster backup swarm.backup', 1)).toContain('needs the role admin');
     expect(await versions()).toEqual(before);
 
-    expect(await fromLaptop('--context ci stack history shop')).toMatch(/succeeded +ci .*\n.*failed +ci /);
+    expect(await fromLaptop('--context ci stack history shop')).toMatch(
+      /succeeded +ci .*\n.*succeeded +the swarm .*\n.*failed +ci /,
+    );
     await laptop.addUser('eye', '--role view');
     expect(await fromLaptop('--context eye stack history shop', 1)).toContain('only for admins and those who may');
     expect(await fromLaptop('--context eye stack follow shop')).toContain('shop is deployed');
