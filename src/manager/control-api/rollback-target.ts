@@ -1,4 +1,5 @@
 import { isRunnable, UpdateStatus_UpdateState, type Service, type ServiceSpec, type Task } from '../../api/index.js';
+import { automaticChange } from '../../features/automation/model/index.js';
 import { isCleared } from '../../features/start-order/model/index.js';
 import { THRESHOLDS, uptimeMs } from '../../specs/replicas.js';
 import { haveSameMeaning } from '../../specs/same-meaning.js';
@@ -19,6 +20,8 @@ export function keepsPreviousSpec(
   // A rollback never waits for the start order, so it must not lead to a version that still does.
   if (!isCleared(service, tasksOf)) return true;
   if (service.spec === undefined || service.previousSpec === undefined) return false;
+  // The current version has served before, however far its return has come. The previous one was given up.
+  if (automaticChange(service)?.kind === 'rollback') return false;
   return isUnfinished(service, tasksOf, nowMs) || haveSameMeaning(service.spec, spec);
 }
 
