@@ -341,6 +341,17 @@ describe('a bad version that is replaced during its watch', () => {
   });
 });
 
+it('measures no release by the slow answers of one that was undone, although a revert came in between', async () => {
+  const { app, deploy, images, until, pass } = await begin();
+  app.ofNew = () => ({ status: 200, seconds: 3 });
+  for (const image of ['web:2', 'web:3']) {
+    expect(await deploy(image)).toMatchObject({ code: 0 });
+    await until(() => images() === 'web:1', 240_000);
+    await pass(60_000);
+    expect(await deploy('web:1')).toMatchObject({ code: 0 });
+  }
+});
+
 it('calls a version good again when its doubt has ended', async () => {
   const { app, deploy, pass, reach, revisions, failsAThird } = await begin();
   await deploy('web:2');

@@ -4,6 +4,7 @@ import {
   Deployment_Origin,
   imageOfSpec,
   isJob,
+  msFromTimestamp,
   Release_Step,
   ReleaseSchema,
   type DeployedService,
@@ -12,6 +13,7 @@ import {
   type RequestCounts,
   type Service,
 } from '../../../../api/index.js';
+import { HOUR_MS } from '../../../../base/index.js';
 import { networkModeOf } from '../../../../specs/groups.js';
 import { memberOf } from '../../../../specs/members.js';
 import { replicaCountOf } from '../../../../specs/scaling.js';
@@ -43,10 +45,13 @@ export type Traffic = Pick<ReleaseTraffic, 'requestsPerSecond' | 'lastHour' | 't
  */
 export function withReleases(tx: ReadTransaction, deployment: Deployment, traffic: Traffic | undefined): Deployment {
   if (deployment.origin !== Deployment_Origin.DEPLOY) return deployment;
-  const before = releasingDeployment(
-    deploymentsOf(tx, deployment.stack).filter((one) => one.number < deployment.number),
+  const history = deploymentsOf(tx, deployment.stack).filter((one) => one.number < deployment.number);
+  const before = releasingDeployment(history);
+  const nowMs = msFromTimestamp(deployment.startedAt);
+  const recentlyFailed = history.flatMap(releasedServices).filter(({ release }) => hasFailedLately(release, nowMs));
+  const replaced = new Map(
+    [...releasedServices(before), ...recentlyFailed].map(({ serviceId, release }) => [serviceId, release]),
   );
-  const replaced = new Map(releasedServices(before).map(({ serviceId, release }) => [serviceId, release]));
   const repeated = before && isUnchangedSince(tx, before) ? before : undefined;
   const earlier = new Map(releasedServices(repeated).map((entry) => [entry.serviceId, entry]));
   const services = deployment.services.map((entry) => {
@@ -56,7 +61,7 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
     const isWatched = last?.step === Release_Step.WATCH || last?.step === Release_Step.DOUBT;
     const begun = isWatched
       ? undefined
-      : releaseOf(tx, service, { entries: deployment.services, replaced: replaced.get(service.id), traffic });
+      : releaseOf(tx, service, { entries: deployment.services, replaced: replaced.get(service.id), traffic, nowMs });
     if (begun !== undefined) return { ...entry, release: begun };
     return isWatched || last?.step === Release_Step.WITHDRAWN ? { ...entry, release: last, oldDigest } : entry;
   });
@@ -71,19 +76,20 @@ function isUnchangedSince(tx: ReadTransaction, { stack, revision }: Deployment):
   return since[0]?.number === revision && since.every((one) => matchesVersion(one, services));
 }
 
-interface Beginning {
+export interface Beginning {
   /** The services that are changed together with this one. */
   readonly entries: readonly DeployedService[];
-  /** The release of the version before. */
+  /** The last release that has failed lately, or else that of the version before. */
   readonly replaced: Release | undefined;
   readonly traffic: Traffic | undefined;
+  readonly nowMs: number;
 }
 
 /** Undefined unless the service's version takes over from a running one. */
 export function releaseOf(
   tx: ReadTransaction,
   service: Service,
-  { entries, replaced, traffic }: Beginning,
+  { entries, replaced, traffic, nowMs }: Beginning,
 ): Release | undefined {
   // Members of a replicated group take turns by rules of their own.
   if (isJob(service) || memberOf(service) !== undefined) return undefined;
@@ -94,7 +100,8 @@ export function releaseOf(
   const requestsPerSecond = traffic?.requestsPerSecond(service.id) ?? UNKNOWN_RATE;
   const isComparable = canCompare(tx, service);
   // The errors of a version that has not passed its watch must not become the usual ones.
-  const inherited = replaced?.step === Release_Step.OVER ? undefined : replaced?.usual;
+  const isSettled = replaced?.step === Release_Step.OVER && !hasFailedLately(replaced, nowMs);
+  const inherited = isSettled ? undefined : replaced?.usual;
   return create(ReleaseSchema, {
     ...version,
     isRouted: true,
@@ -104,6 +111,11 @@ export function releaseOf(
     usual: inherited ?? usualOf(traffic?.lastHour(service.id) ?? noRequests()),
     workerIds: isComparable ? workersOf(tx, service, entries) : [],
   });
+}
+
+/** Whether its requests are still among those of the last hour, which tell what is usual. */
+function hasFailedLately({ failedMs }: Release, nowMs: number): boolean {
+  return failedMs > 0 && Math.abs(nowMs - failedMs) < HOUR_MS;
 }
 
 function usualOf(counts: RequestCounts) {

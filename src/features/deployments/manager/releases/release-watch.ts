@@ -131,7 +131,8 @@ export class ReleaseWatch implements Reconciler {
     const kept = service && stored && isInForce(tx, service, stored) ? stored : undefined;
     // A release that has failed gives way to that of the correction.
     const mayBegin = service !== undefined && (kept === undefined || kept.step === WITHDRAWN);
-    const current = (mayBegin ? releaseOfUpdate(tx, service, stored, traffic?.()) : undefined) ?? kept;
+    const beginning = { replaced: stored, traffic: traffic?.(), nowMs: clock.nowMs() };
+    const current = (mayBegin ? releaseOfUpdate(tx, service, beginning) : undefined) ?? kept;
     // The finding about the rollback quotes the release that has failed.
     if (service !== undefined && current === undefined && stored?.failedMs && hasRolledItselfBack(service)) {
       if (stored.step !== OVER) putUpdateRelease(tx, random, serviceId, { ...stored, step: OVER });

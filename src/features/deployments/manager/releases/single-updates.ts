@@ -32,7 +32,7 @@ import {
   UPDATE_RELEASES,
 } from '../../../stacks/model/index.js';
 import { markRevision, revisionsOfVersion } from '../../manager/history/stack-revision.js';
-import { releaseOf, type Traffic } from './begin.js';
+import { releaseOf, type Beginning } from './begin.js';
 import { mayStartOld } from './old-task.js';
 import { canCompare, isLeaving, isOfRelease } from './tasks.js';
 
@@ -50,11 +50,10 @@ export function asksForRelease({ spec, updateStatus }: Service): boolean {
 export function releaseOfUpdate(
   tx: ReadTransaction,
   service: Service,
-  replaced: Release | undefined,
-  traffic: Traffic | undefined,
+  beginning: Omit<Beginning, 'entries'>,
 ): Release | undefined {
   if (!asksForRelease(service) || !isSingleUpdate(tx, service) || !canCompare(tx, service)) return undefined;
-  const release = releaseOf(tx, service, { entries: [], replaced, traffic });
+  const release = releaseOf(tx, service, { ...beginning, entries: [] });
   return release && isInForce(tx, service, release) ? release : undefined;
 }
 
