@@ -87,10 +87,12 @@ requires({ ...DNS_LAB, postgres: true, browser: true })('examples/shop with the 
 
   /** All that the store and the nodes hold, but for the proxy's tasks, which a lost node replaces. */
   async function objects() {
+    // Production gets its standby copy at any time. A preview must get none.
+    const isOfStandby = (line: string): boolean => line.includes('standby') && line.includes('shop_pg');
     const lines = (text: string) =>
       text
         .split('\n')
-        .filter((line) => !line.includes('swarm-proxy'))
+        .filter((line) => line !== '' && !line.includes('swarm-proxy') && !isOfStandby(line))
         .sort();
     const stored = ['service', 'network', 'secret', 'config', 'resource', 'certificate', 'data'].map((noun) =>
       swarm.swarmctl(`${noun} ls -q`),
