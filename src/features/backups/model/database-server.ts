@@ -19,7 +19,7 @@ import {
 import { FOLDERS_LABEL, NETWORK_MODE_LABEL, PRIVATE_FILES_LABEL } from '../../../specs/labels.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { startsPatroni } from '../../data/model/fellow-volumes.js';
-import { databaseOf, dataRecordIn, dataResourceName, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
+import { databaseOf, dataRecord, mountsOfVolume, serviceAsWriter } from '../../data/model/index.js';
 import { folderVolumesOf } from '../../data/model/sent-files.js';
 import { DUMP_PROGRAMS, type DumpProgram } from './dump-programs.js';
 import { INIT_DIRECTORY, mayReachNode, scratchMounts, scratchSecrets, type ScratchOrigin } from './scratch-mounts.js';
@@ -49,7 +49,7 @@ export interface DatabaseServer extends ScratchOrigin {
  * the service.
  */
 export function serverOf(tx: ReadTransaction, volume: string, stack?: string): DatabaseServer | undefined {
-  const [record] = tx.find('resource', by.name(dataResourceName(volume))).map(dataRecordIn);
+  const record = dataRecord(tx, volume);
   const writers = tx
     .find('service', by.or(by.mountSource(volume), by.mountSource('{{')))
     .filter(keepsRunning)

@@ -133,9 +133,10 @@ function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: Cop
     ...(dataRecord(tx, name)?.copies ?? []).flatMap(({ role, directory }) => (role === CopyRole.GONE ? [] : directory)),
     ...(byName.get(name) ?? []).map(({ directory }) => directory),
   ];
+  const isAskedDirectory = (directory: string): boolean => directories.some((other) => areNested(directory, other));
   const isAskedFor = (name: string): boolean =>
     volumes.some((pattern) => slotOfVolume(pattern, name) !== undefined) ||
-    directories.some((other) => directoriesOf(name).some((directory) => areNested(directory, other)));
+    (directories.length > 0 && directoriesOf(name).some(isAskedDirectory));
   const known = [...recorded, ...byName.keys()].filter(
     volumes.length + directories.length === 0 ? isOfSwarm : isAskedFor,
   );
