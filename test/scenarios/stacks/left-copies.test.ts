@@ -536,6 +536,26 @@ describe('another name', () => {
     expect(await deploy(uploadsFile({ name: 'shop_folder.uploads' }), 'store')).not.toContain('outdated');
     expect(places('store_web')).toEqual(['w2']);
   });
+
+  it.each([
+    ['still has the directory', false],
+    ['has moved too', true],
+  ])('for a stack that continues on one of two volumes of its folder names the other, which %s', async (_, isMoved) => {
+    const { swarm, deploy, run, line } = await start();
+    await deploy(uploadsFile());
+    await run('data move shop_folder.uploads --to w2');
+    await run('stack rm shop');
+    await deploy(uploadsFile({ from: '/srv/shop/uploads' }), 'store', ACCEPTING);
+    if (isMoved) await run('data move store_folder.uploads --to w3');
+    await run('stack rm store');
+    // With another image, nothing else shows that the stacks are the same project.
+    const { services, ...rest } = uploadsFile({ name: 'shop_folder.uploads' });
+    const file = { ...rest, services: { web: { ...services.web, image: 'other:1' } } };
+    const { code, text } = await swarm.run(line(file, 'mall'));
+    expect([code, text]).toEqual([1, expect.stringContaining('--lose store_folder.uploads@')]);
+    await deploy(file, 'mall', ACCEPTING);
+    expect(await deploy(file, 'mall')).not.toContain('store_folder');
+  });
 });
 
 describe('a folder whose volume was removed', () => {

@@ -3,7 +3,7 @@ import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import { listCopies } from '../../data/client/copies.js';
 import { hasHistory, lossOf } from '../../data/model/index.js';
 import type { WithFolders } from '../model/folders.js';
-import { checkDirectories, newDirectories } from '../model/outdated-directories.js';
+import { checkDirectories, newDirectories, newlyNamed, noteOtherHeirs } from '../model/outdated-directories.js';
 import type { DeployTarget } from '../model/placement.js';
 import { isSamePlace, type ProjectDisk } from '../model/project-disk.js';
 import type { LeftVolume, NodePath, Remarks } from '../model/remarks.js';
@@ -12,19 +12,24 @@ import type { ProjectDeps } from './compose-cli.js';
 /** Asks the nodes whether a directory that the deployment newly mounts is outdated, and refuses or reports that. */
 export async function checkNewDirectories(
   { connection, docker }: Pick<ProjectDeps, 'connection' | 'docker'>,
-  { project, placed }: Pick<WithFolders, 'project' | 'placed'>,
+  { project, placed, named }: Pick<WithFolders, 'project' | 'placed' | 'named'>,
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
   const mounted = newDirectories(project, placed, deployTarget);
+  const continued = newlyNamed(project, named, deployTarget);
   // A leader that awaits its upgrade stores no list, so any of its volumes may have moved.
   const moved = deployTarget.records.filter((record) => hasHistory(record) || record.copies.length === 0);
   // Most projects mount some path of a node, such as the engine's socket. The nodes are asked only if there is a reason.
-  if (mounted.length === 0 || (moved.length === 0 && mounted.every(({ path }) => path === undefined))) return;
+  const mayBeOutdated = mounted.some(({ path }) => path !== undefined || moved.length > 0);
+  if (!mayBeOutdated && continued.length === 0) return;
   const realPath = realPathsOn(docker, deployTarget);
   const directories = [...new Set(mounted.flatMap(({ directory }) => [directory, realPath(directory)]))];
-  const listed = await listCopies(connection, { directories, volumes: moved.map(({ volume }) => volume) });
-  checkDirectories(mounted, { deployTarget, copies: listed?.copies ?? [], realPath }, remarks);
+  const asked = continued.length === 0 ? moved : deployTarget.records;
+  const listed = await listCopies(connection, { directories, volumes: asked.map(({ volume }) => volume) });
+  const facts = { deployTarget, copies: listed?.copies ?? [], realPath };
+  checkDirectories(mounted, facts, remarks);
+  noteOtherHeirs(continued, facts, remarks);
 }
 
 /** Resolves the symbolic links in a path, if the services mount the paths of this machine. */

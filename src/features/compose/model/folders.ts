@@ -11,7 +11,7 @@ import { resolveNodeDirectory, canBecomeBoundVolume, type NodeDirectory } from '
 import { bindsOf, knownFolders, rootsOf, type Bind, type FolderFacts, type Root } from './folder-roots.js';
 import { FOLDERS_KEY, HERE, settingText, sourceOfPath } from './folder-settings.js';
 import type { ExpectedFolder } from './local-data.js';
-import type { MountedDirectory } from './outdated-directories.js';
+import type { MountedDirectory, NamedFolder } from './outdated-directories.js';
 import { FILES_NOTE, fitsInConfigs, isDeployedAsConfigs } from './project-files.js';
 import { mapValues, type Declared, type Mount, type PayloadUse, type Project, type ProjectService } from './project.js';
 import type { Remarks } from './remarks.js';
@@ -36,6 +36,8 @@ export interface WithFolders {
   readonly expected: readonly ExpectedFolder[];
   /** The directories of nodes from which folders get their files, unless a folder has a volume already. */
   readonly placed: readonly MountedDirectory[];
+  /** The folders that continue on a volume that the Compose file names. */
+  readonly named: readonly NamedFolder[];
 }
 
 /**
@@ -74,7 +76,7 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
   checkSettings(project, all, facts, remarks);
   const withVolume = all.filter(({ hasVolume }) => hasVolume);
   noteNewVolumes(project.name, withVolume, facts, remarks);
-  if (all.length === 0) return { project, bound: [], expected: [], placed: [] };
+  if (all.length === 0) return { project, bound: [], expected: [], placed: [], named: [] };
   const rootOf = new Map(all.flatMap((root) => root.binds.map(({ mount }) => [mount, root])));
   const volumes = Object.fromEntries(withVolume.map((root) => [keyOfFolder(root), declared(root, facts)]));
   return {
@@ -95,6 +97,9 @@ export function withFolders(project: Project, facts: FolderFacts, remarks: Remar
       const isChosen = from !== HERE || facts.deployTarget.takeoverContainers !== undefined;
       return place === undefined ? [] : { ...place, path: writtenPath(path), isFile: kind === 'file', isChosen };
     }),
+    named: withVolume
+      .filter(({ source }) => facts.settings.get(source)?.name !== undefined)
+      .map(({ volume, path }) => ({ volume, path: writtenPath(path) })),
     bound: withVolume.flatMap(({ volume, source, place, isHere }) =>
       place !== undefined || (isHere && !facts.checkout.exists(source))
         ? { volume, directory: place?.directory ?? source, isHere }

@@ -23,6 +23,12 @@ export interface MountedDirectory {
   readonly isChosen: boolean;
 }
 
+export interface NamedFolder {
+  readonly volume: string;
+  /** As the Compose file writes it. */
+  readonly path: string;
+}
+
 /** The directories that the stack does not mount yet: those of its new folders, and other paths of the nodes. */
 export function newDirectories(
   project: Project,
@@ -84,6 +90,39 @@ export function checkDirectories(mounted: readonly MountedDirectory[], facts: Fa
       } else {
         remarks.leave({ volume, nodeId: current.nodeId, outcome: `the stack starts without it: ${cause}`, remedy });
       }
+    }
+  }
+}
+
+/** The folders whose volume the stack does not mount yet. */
+export function newlyNamed(
+  project: Project,
+  named: readonly NamedFolder[],
+  deployTarget: DeployTarget,
+): readonly NamedFolder[] {
+  const mounts = containersOfStack(project.name, deployTarget).flatMap((container) => container.mounts);
+  return named.filter(({ volume }) => !mounts.some(({ source }) => source === volume));
+}
+
+/** Several removed stacks may have begun with one directory. A folder that continues on one's volume leaves the others. */
+export function noteOtherHeirs(named: readonly NamedFolder[], facts: Facts, remarks: Remarks): void {
+  const { deployTarget, copies } = facts;
+  const users = new VolumeUsers(deployTarget.services);
+  const latestOf = (volume: string) => copies.find((copy) => copy.volume === volume && holdsLatestFiles(copy));
+  const bindings = copies.filter(({ directory }) => directory !== '');
+  for (const { volume: chosen, path } of named) {
+    const own = bindings.filter(({ volume }) => volume === chosen);
+    for (const { volume, nodeId, directory } of bindings) {
+      const latest = latestOf(volume);
+      if (latest === undefined || users.of(volume).length > 0 || named.some((one) => one.volume === volume)) continue;
+      if (!own.some((copy) => copy.nodeId === nodeId && copy.directory === directory)) continue;
+      remarks.leave({
+        volume,
+        nodeId: latest.nodeId,
+        outcome: `${path} continues on ${chosen} without it`,
+        remedy: `to continue with it instead, write ${settingText(path, 'name', volume)}`,
+        successor: latestOf(chosen),
+      });
     }
   }
 }
