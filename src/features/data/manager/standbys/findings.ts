@@ -99,6 +99,8 @@ export function passedStandbyLosses(tx: ReadTransaction, volumes: readonly strin
       fate: DataLoss_Fate.SET_ASIDE,
       name: standby.name,
       hostname,
+      // The list does not know its last round, which may be of the very files that the tasks get.
+      isUncertain: true,
       text: `${hostname} has a standby copy of ${volume}, which would be set aside unused`,
       remedy: 'to continue on it instead',
       remedyCommand: commandLine(failoverCommand(tx, [record])),
