@@ -57,6 +57,20 @@ describe('data assign', () => {
     await swarm.succeed(`data assign shop_kv --node w2 --yes ${STALE}`);
   });
 
+  it('does not advise itself as the way back, if a node without the files has taken the name', async () => {
+    const { swarm } = await start();
+    const machine = swarm.machine('w2');
+    await swarm.cluster.step(10_000);
+    swarm.cluster.crash(machine, 'machine');
+    await swarm.succeed('node rm w2 --force');
+    machine.wipe();
+    machine.executor.localVolumes.volumes.delete('shop_kv');
+    swarm.cluster.start(machine);
+    await swarm.cluster.step(10_000);
+    const { text } = await swarm.run(`data assign shop_kv --node w2 --yes ${STALE}`);
+    expect(text).toMatch(/when the earlier w2 has joined again:\s+swarmctl data assign shop_kv --node NODE/);
+  });
+
   it('needs no name to leave a node on which no task has created the volume, even if that is lost', async () => {
     const { swarm } = await start();
     await swarm.succeed('service scale shop_kv=0');

@@ -32,6 +32,7 @@ import {
   dataResourceOf,
   departure,
   firstRecord,
+  hasNamesake,
   homeCopy,
   homeName,
   isAt,
@@ -244,7 +245,9 @@ function lossesOf(
     outcome: 'stays there unused',
     advice: {
       text: copy.isSeen ? 'to return to it' : `to return to it ${whenNodeReturns(tx, copy)}`,
-      command: commandLine(argv`swarmctl data assign ${volumes} --node ${copy.hostname}`),
+      command: commandLine(
+        argv`swarmctl data assign ${volumes} --node ${hasNamesake(tx, copy) ? 'NODE' : copy.hostname}`,
+      ),
     },
     // A copy can outlive its record, and get the same id in the next one.
     request: `${nodeId} ${dataResourceOf(tx, copy.volume)?.id}`,

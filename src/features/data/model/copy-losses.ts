@@ -12,9 +12,10 @@ import {
   type DataCopy,
   type DataLoss,
   type Departure,
+  type Node,
 } from '../../../api/index.js';
 import { withLossId } from '../../../specs/losses.js';
-import type { ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction } from '../../../store/index.js';
 import { currentCopies } from './copy-list.js';
 import { storedRecord } from './data-records.js';
 import { RESTORE_ASIDE_CONTENT } from './restore-volumes.js';
@@ -80,10 +81,17 @@ export function replacementLoss(copy: DataCopy): DataLoss | undefined {
 
 /** What must happen before copies that are out of reach can be used, such as `when node1 is back`. */
 export function whenNodeReturns(tx: ReadTransaction, ...copies: readonly DataCopy[]): string {
-  const returns = copies.map(
-    ({ nodeId, hostname }) => `${hostname} ${tx.get('node', nodeId) === undefined ? 'has joined again' : 'is back'}`,
-  );
+  const returns = copies.map((copy) => {
+    if (tx.get('node', copy.nodeId) !== undefined) return `${copy.hostname} is back`;
+    return `${hasNamesake(tx, copy) ? 'the earlier ' : ''}${copy.hostname} has joined again`;
+  });
   return `when ${[...new Set(returns)].sort().join(' and ')}`;
+}
+
+/** Whether the copy's node has left the swarm, and another node has its name. */
+export function hasNamesake(tx: ReadTransaction, { nodeId, hostname }: DataCopy): boolean {
+  const isNamesake = ({ description }: Node): boolean => description?.hostname === hostname;
+  return tx.get('node', nodeId) === undefined && tx.find('node', by.all()).some(isNamesake);
 }
 
 /** What a change does to one copy. */
