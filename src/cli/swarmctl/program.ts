@@ -187,6 +187,8 @@ export class Program {
     for (const alias of aliases) command.alias(alias);
     if (shape.endsWithCommand === true) command.passThroughOptions();
     for (const option of options) command.addOption(option);
+    // Scripts pass it to every command, also to one that asks nothing.
+    if (!options.some(({ long }) => long === '--yes')) command.addOption(new Option('-y, --yes').hideHelp());
     addGlobalFlags(command, this.#world.environment);
     for (const option of otherSpellings(options)) command.addOption(option);
     command.action(async () => {

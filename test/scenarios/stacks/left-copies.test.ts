@@ -395,7 +395,7 @@ describe('a takeover', () => {
     await deploy(kvFile(), 'shop', ADOPT);
     await run('data move shop_kv --to w3');
     await run('stack rm shop');
-    await run('data forget shop_kv');
+    await run('data forget shop_kv --yes');
     await swarm.cluster.wait(swarm.compose('w2').up(printed(kvFile(), 'shop', '/srv/shop'), '/srv/shop'));
     const { code, text } = await swarm.run(line(kvFile(), 'shop', ADOPT));
     expect([code, text]).toEqual([1, expect.not.stringContaining('stopping')]);

@@ -100,8 +100,6 @@ export function addDataCommands(program: Program): void {
         ),
         new Option('--timeout <duration>', 'give up after this time; that cancels an unfinished copy'),
         loseOption(),
-        // A move asks nothing, but scripts pass this flag to every command that changes data.
-        new Option('-y, --yes').hideHelp(),
       ],
     },
     move,
