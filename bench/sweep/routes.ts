@@ -66,7 +66,7 @@ export function dashboardUses({ swarm }: Target): readonly Use[] {
   const { clock, random, store } = swarm.cluster;
   const manager = managerAt(swarm.localChannel(), store);
   const dashboard = new Dashboard(
-    { hosts: [], origins: [], isSecure: false, version: '0', linkHint: '' },
+    { hosts: [], origins: [], version: '0', linkHint: '' },
     {
       clock: swarm.workingClock(clock),
       random,

@@ -41,7 +41,7 @@ beforeEach(async () => {
   const deps = { clock, random: new SeededRandom(1), log };
   swarm = new StoredSwarm(deps);
   manager = swarm.manager;
-  const options = { hosts: [], origins: [], isSecure: false, version: '1', linkHint: 'run it again' };
+  const options = { hosts: [], origins: [], version: '1', linkHint: 'run it again' };
   const pageFile = async (name: string): Promise<Uint8Array> => new TextEncoder().encode(name);
   dashboard = new Dashboard(options, { ...deps, pageFile, manager: () => manager });
   stop = new AbortController();
@@ -92,6 +92,15 @@ describe('the dashboard', () => {
       expect(await call(target)).toMatchObject({ status: 401, body: expect.stringContaining('run it again') });
     }
     expect(await call('POST /login', { body: { code: 'x' } })).toMatchObject({ status: 401 });
+  });
+
+  test.each([
+    ['https://localhost', true],
+    ['http://localhost', false],
+  ])('keeps the cookie of a page at %s off plain HTTP: %s', async (origin, isSecure) => {
+    const code = dashboard.newLink({ name: 'ann', role: 'view', forMs: 60_000 }).replace('/#code=', '');
+    const { headers } = await call('POST /login', { body: { code }, headers: { ...SITE, origin } });
+    expect(headers?.['Set-Cookie']?.includes('; Secure')).toBe(isSecure);
   });
 
   test('forbids foreign and inline scripts in the Content-Security-Policy of each response', async () => {

@@ -20,8 +20,6 @@ import { Terminals } from './terminals.js';
 import { UsageReader } from './usage.js';
 
 export interface DashboardOptions extends GateOptions {
-  /** Whether browsers connect over TLS. */
-  readonly isSecure: boolean;
   readonly version: string;
   /** Tells users how to get another link. */
   readonly linkHint: string;
@@ -135,7 +133,9 @@ export class Dashboard implements Component {
 
   async #login(request: IncomingRequest): Promise<HttpResponse> {
     const { code } = (await bodyOf(request)) as { readonly code?: unknown };
-    const outcome = this.#access.redeem(typeof code === 'string' ? code : '', this.#options.isSecure);
+    // Only the browser knows whether it uses TLS, because a reverse proxy may end that.
+    const isSecure = request.headers.get('origin')?.startsWith('http:') !== true;
+    const outcome = this.#access.redeem(typeof code === 'string' ? code : '', isSecure);
     if ('refusal' in outcome) return refused(401, `${outcome.refusal}; for a new one: ${this.#options.linkHint}`);
     return { status: 204, headers: { 'Set-Cookie': outcome.cookie } };
   }

@@ -71,7 +71,7 @@ export class ServedSwarm implements AsyncDisposable {
     this.swarm = new StoredSwarm(deps);
     this.manager = this.swarm.manager;
     this.dashboard = new Dashboard(
-      { hosts: [], origins: [], isSecure: false, version: '1', linkHint: 'run it again' },
+      { hosts: [], origins: [], version: '1', linkHint: 'run it again' },
       { ...deps, pageFile: async () => new Uint8Array(), manager: () => this.manager, users: () => this.users },
     );
     const { signal } = this.#stop;

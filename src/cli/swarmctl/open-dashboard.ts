@@ -17,7 +17,6 @@ export async function openDashboard(
     {
       hosts: [],
       origins: [],
-      isSecure: false,
       version: deps.version,
       linkHint: 'press Enter where swarmctl dashboard runs, or start it again',
       ...(socket === undefined ? {} : { socket }),

@@ -48,7 +48,6 @@ export async function serveDashboard(
     {
       hosts: [hostname()],
       origins: flags.dashboardOrigin,
-      isSecure: tls !== undefined,
       version: PRODUCT_VERSION,
       linkHint: withSocket('swarmctl dashboard link NAME on this manager', isPrivate ? flags.socket : undefined),
       ...(flags.socket === undefined ? {} : { socket: flags.socket }),
