@@ -54,7 +54,9 @@ export async function followRefusal(user: CopiesUser, { text }: Outcome): Promis
 /** Pastes one of the commands that these have printed. If there is none, it takes one of the doctor's. */
 export async function pasteAny(user: CopiesUser, printed: readonly Printed[]): Promise<void> {
   const offers = printed.flatMap(({ code, text, losses }, at) => {
-    const mayFail = at < printed.length - 1 || user.missing !== undefined;
+    // The swarm cannot tell that the node with this name is the earlier one, and has lost its volume.
+    const awaitsNamesake = /when the earlier \S+ has joined again/.test(text);
+    const mayFail = at < printed.length - 1 || user.missing !== undefined || awaitsNamesake;
     const typed = losses.flatMap((loss) => {
       const isLeft = code === 0 && loss.fate !== DataLoss_Fate.DELETED;
       return offersIn(user, loss.remedyCommand, mayFail || !isLeft).map((offer) => ({ ...offer, loss }));
