@@ -70,7 +70,9 @@ export function lossesOfRestore(
         ...currentCopies(volume, copies).map((copy) =>
           lossOfCurrent(tx, request, restored, copy, { all: volumes, advice }),
         ),
-        ...inTheWay.map((copy) => lossOf(copy, DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`)),
+        ...inTheWay.map((copy) =>
+          lossOf(besideBackup(copy, restored), DataLoss_Fate.SET_ASIDE, `will be set aside as ${aside}`),
+        ),
       ];
     })
     .filter((loss) => loss !== undefined);
@@ -79,6 +81,14 @@ export function lossesOfRestore(
     ...lossesOfDirectories(copies),
     ...losses.toSorted((a, b) => Number(a.remedy !== '') - Number(b.remedy !== '')),
   ];
+}
+
+/** A backup from before the copy was left may have been taken of that copy, after its last write. */
+function besideBackup(copy: DataCopy, restored: RestoredVolume): DataCopy {
+  const mayBeItsBackup = (backupMsOf(restored) ?? Infinity) <= msFromTimestamp(copy.departure?.at);
+  return mayBeItsBackup && copy.standing === CopyStanding.OWN_WRITES
+    ? { ...copy, standing: CopyStanding.UNKNOWN }
+    : copy;
 }
 
 /** If a volume's current files are out of reach, the source of its last move may have more of them than its backup. */

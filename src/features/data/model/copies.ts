@@ -16,7 +16,16 @@ import { compareTexts } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { withCurrentAt, withHomeRejoined } from './copy-changes.js';
-import { departure, hasHistory, heirsOf, homeCopy, isAt, isGivenUp, isUncreated } from './copy-list.js';
+import {
+  departure,
+  hasHistory,
+  heirsOf,
+  homeCopy,
+  isAt,
+  isGivenUp,
+  isUncreated,
+  mayHaveBeenRestored,
+} from './copy-list.js';
 import { contentOfCause } from './copy-losses.js';
 import { listedCopies, withReports } from './copy-reports.js';
 import { checkOf, homeName, wasRemoved } from './data-record.js';
@@ -114,8 +123,10 @@ function mayExist(tx: ReadTransaction, entry: Copy, list: DataRecord, { answered
 }
 
 function volumeOf(entry: Copy, instance: VolumeInstance | undefined, family: Omit<Family, 'all'>): Files {
-  const { tx, record } = family;
-  const { name, departure: stored = departure(CopyCause.UNKNOWN, undefined) } = entry;
+  const { tx, record, list } = family;
+  const { name, departure: listed = departure(CopyCause.UNKNOWN, undefined) } = entry;
+  const mayBeShared = BREAKS.includes(listed.cause) && mayHaveBeenRestored(list, entry);
+  const stored = mayBeShared ? { ...listed, mayBeUnchanged: true } : listed;
   const isMarked = Boolean(instance?.movedTo);
   const files = { kind: DataCopy_Kind.VOLUME, name, entry, instance };
   // Only a record keeps tasks from starting on an outdated copy. Without one, they have written to it.

@@ -64,6 +64,15 @@ export function areReplacedFilesDeleted(record: DataRecord | undefined): boolean
   return undoCopy(record)?.role === CopyRole.GONE;
 }
 
+/** Whether a later restore has used a backup that may be of this copy, from after its last write. */
+export function mayHaveBeenRestored({ copies }: DataRecord, { departure: left }: Copy): boolean {
+  const [sinceMs, leftMs] = [msFromTimestamp(left?.backupAt), msFromTimestamp(left?.at)];
+  return copies.some(({ departure: other }) => {
+    const backupMs = msFromTimestamp(other?.backupAt);
+    return sinceMs < backupMs && backupMs <= leftMs && leftMs < msFromTimestamp(other?.at);
+  });
+}
+
 /** Whether tasks have had other files under this name than the current ones. */
 export function hasHistory({ copies }: DataRecord): boolean {
   return copies.some(({ role, isFound }) => role > CopyRole.CURRENT && !isFound);
