@@ -9,8 +9,8 @@ import type { SavedStart } from '../engine-api/cluster/state-file.js';
 import { ApiError, StateFile, type LocalNode } from '../engine-api/index.js';
 import { DockerClient } from '../platform/index.js';
 import { addressesOf, freePort, savedAddresses, type Addresses } from './addresses.js';
+import { Mark } from './mark.js';
 import { controlSocketOf } from './options.js';
-import { FormingMark } from './peers/forming-mark.js';
 import { Peer } from './peers/peer.js';
 import type { Seat } from './peers/seat.js';
 import { resumeNode } from './resume-node.js';
@@ -30,11 +30,29 @@ export interface Start {
 export async function enterSwarm(start: Start, signal: AbortSignal): Promise<void> {
   const { options, settings, world, local, current, seat } = start;
   const directory = `${settings.stateDir}/${ENGINE_NODE_DIRECTORY}`;
+  const forced = new Mark(directory, 'forced', world.deps);
+  const isAsked = options.forceNewCluster === true;
+  if (!isAsked) await forced.clear();
+  // An option that was left on would erase what others have accepted since. Only peers can be asked for that.
+  const isLeftOn = (seat?.peers.length ?? 1) === 1 && (await forced.isSet());
+  await enter(start, directory, isAsked && !isLeftOn, signal);
+  const hasOthers = (current.node?.group()?.status().members.length ?? 0) > 1;
+  if (isLeftOn && hasOthers && local.status().state === 'pending') {
+    throw refusal(
+      'forceNewCluster: an earlier start has used it, and the managers that have joined since may have later ' +
+        `changes: start them, and leave it out. If they are lost too, remove ${forced.path}`,
+    );
+  }
+  if (isAsked) await forced.set();
+}
+
+async function enter(start: Start, directory: string, forceNewCluster: boolean, signal: AbortSignal): Promise<void> {
+  const { options, world, local, current, seat } = start;
   const file = new StateFile(directory, world.deps);
   const saved = await file.load();
   if (saved === undefined) await checkNewNode(start, signal);
   else await saveGivenAddresses(saved, file, start);
-  const { unlockKey, forceNewCluster = false } = options;
+  const { unlockKey } = options;
   const resumption = { forceNewCluster, ...(unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) }) };
   if (seat !== undefined) {
     const create = () => startNewNode(start, seat.addresses, signal);
@@ -43,7 +61,7 @@ export async function enterSwarm(start: Start, signal: AbortSignal): Promise<voi
     seat.answerWith((question) => peer.answer(question, signal));
     return peer.enter(signal);
   }
-  await new FormingMark(directory, world.deps).clear();
+  await new Mark(directory, 'forming', world.deps).clear();
   if (saved !== undefined) {
     if ((await resumeNode(start, resumption, signal)) === 'resumed') return;
     if (options.join === undefined) throw refusal('this node was removed from its swarm: pass join to join one again');
@@ -66,10 +84,11 @@ async function saveGivenAddresses(saved: SavedStart, file: StateFile, { options,
   await file.save({ ...saved, ...given, dataPathAddr, localAddr, advertiseInterface: undefined });
 }
 
-async function checkNewNode({ options, settings, world }: Start, signal: AbortSignal): Promise<void> {
+async function checkNewNode({ options, settings, world, seat }: Start, signal: AbortSignal): Promise<void> {
   const { stateDir, executor, engineAddr } = settings;
   const { disk } = world.deps;
-  if (options.forceNewCluster === true) throw refusal(`forceNewCluster: ${stateDir} holds no node to continue with`);
+  if (options.forceNewCluster === true && seat === undefined)
+    throw refusal(`forceNewCluster: ${stateDir} holds no node to continue with`);
   if (await disk.exists(`${stateDir}/certificates`)) {
     throw refusal(`stateDir: ${stateDir} holds the node of a swarmd without --engine-api: choose another directory`);
   }

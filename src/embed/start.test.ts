@@ -164,6 +164,18 @@ describe('an embedded node', () => {
     });
   });
 
+  it('erases nothing when forceNewCluster stays in its options', async () => {
+    const options = { stateDir: newDirectory(), forceNewCluster: true };
+    await (await start({ stateDir: options.stateDir })).close();
+    const first = await start(options);
+    await using second = await start({ join: first.invite('manager') });
+    await using _third = await start({ join: first.invite('manager') });
+    await first.close();
+    await second.client.configs.create({ name: 'meanwhile', data: 'x' });
+    await using again = await start(options);
+    expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
+  });
+
   it('logs through the logger of its caller, even if that throws', async () => {
     const messages: string[] = [];
     const write = (_fields: unknown, message: string): never => {

@@ -71,6 +71,23 @@ function obstacleToCreating(own: Greeting, address: string, answer: Greeting | E
   return { kind: 'refuse', reason: `peers: ${address} has ${listOf(answer.peers)}: give all peers the same list` };
 }
 
+/**
+ * What a peer with a directory does with `forceNewCluster`, which erases all that only the others have. As for a new
+ * swarm, all of them must have said that they have nothing. So the option does no harm if it stays on.
+ */
+export function forcedStep(
+  own: Greeting,
+  answers: Answers,
+): 'force' | 'resume' | { readonly unsure: readonly string[] } {
+  const others = greetingsOfOthers(own, answers);
+  const isEmpty = (address: string) => others.some(({ self, stage }) => self === address && stage !== 'member');
+  const unsure = own.peers.filter((address) => address !== own.self && !isEmpty(address));
+  const members = [own, ...others].filter(({ stage }) => stage === 'member');
+  if (others.some(({ managers }) => managers > 0)) return 'resume';
+  if (unsure.length === 0) return 'force';
+  return members.length * 2 > own.peers.length ? 'resume' : { unsure };
+}
+
 /** Whether the node may be given to its program, so that what that writes survives the loss of one directory. */
 export function isFormed(own: Greeting, answers: Answers): boolean {
   const all = [own, ...greetingsOfOthers(own, answers)];

@@ -17,10 +17,11 @@ import type { CurrentNode } from '../../daemon/local-node.js';
 import { StateFile, type LocalNode, type Resumption } from '../../engine-api/index.js';
 import { RemotesFile, type NodeDeps } from '../../node/index.js';
 import { savedAddresses, type Addresses } from '../addresses.js';
+import { Mark } from '../mark.js';
 import { resumeNode } from '../resume-node.js';
-import { FormingMark } from './forming-mark.js';
 import {
   emptyStep,
+  forcedStep,
   isFormed,
   isStranded,
   strangers,
@@ -44,6 +45,9 @@ const JOIN_STEP_TIMEOUT_MS = 20 * SECOND_MS;
  * majority, they would have held many elections.
  */
 const STRANDED_MS = 30 * SECOND_MS;
+
+/** How long a forced start waits for peers that are started at about the same time. */
+const FORCED_WAIT_MS = 30 * SECOND_MS;
 
 /** A swarm that refuses a certificate this often in a row will not change its mind. */
 const REFUSALS_MAX = 3;
@@ -73,7 +77,7 @@ export class Peer {
   readonly #options: PeerOptions;
   readonly #deps: PeerDeps;
   readonly #file: StateFile;
-  readonly #mark: FormingMark;
+  readonly #mark: Mark;
   #stage: Stage = 'empty';
   #stamp: string;
   /** What the last round has found, if all peers were empty. */
@@ -86,7 +90,7 @@ export class Peer {
     this.#options = options;
     this.#deps = { ...deps, log: deps.log.child({ module: 'peers' }) };
     this.#file = new StateFile(options.directory, deps);
-    this.#mark = new FormingMark(options.directory, deps);
+    this.#mark = new Mark(options.directory, 'forming', deps);
     this.#stamp = newId(deps.random);
   }
 
@@ -99,7 +103,8 @@ export class Peer {
 
   /** Resolves when the program may have the node. */
   async enter(signal: AbortSignal): Promise<void> {
-    if (this.#stage !== 'empty') await this.#resume(this.#options.resumption, signal);
+    const forceNewCluster = await this.#mustForce(signal);
+    if (this.#stage !== 'empty') await this.#resume({ ...this.#options.resumption, forceNewCluster }, signal);
     for (let rounds = 1; !this.#isOfTheSwarm(); rounds++) {
       const answers = await this.#greetAll(signal);
       const hasMoved = await this.#step(answers, signal);
@@ -116,6 +121,25 @@ export class Peer {
     return { ...this.#greeting(), token: current.node?.cluster()?.rootCa?.joinTokens?.manager ?? '' };
   }
 
+  async #mustForce(signal: AbortSignal): Promise<boolean> {
+    if (this.#stage !== 'member' || this.#options.resumption.forceNewCluster !== true) return false;
+    const { clock } = this.#deps;
+    const endMs = clock.monotonicMs() + FORCED_WAIT_MS;
+    for (let rounds = 1; ; rounds++) {
+      const step = forcedStep(this.#greeting(), await this.#greetAll(signal));
+      if (typeof step === 'string') return step === 'force';
+      const reason = `forceNewCluster: ${listOf(step.unsure)} may have later changes`;
+      if (clock.monotonicMs() >= endMs) {
+        throw refusal(
+          `${reason}: start all peers. To give those changes up, start the others with empty directories, ` +
+            'or leave them out of peers for this start',
+        );
+      }
+      this.#waitFor(reason);
+      await sleep(clock, backOffMs(rounds, ROUND_BACK_OFF), signal);
+    }
+  }
+
   #greeting(): Greeting {
     const { self, peers } = this.#options;
     const { local, current } = this.#deps;
@@ -127,9 +151,8 @@ export class Peer {
 
   /** A directory from a run with fewer peers has a swarm of its own, and so may the others. Only one can have a majority. */
   #isOfTheSwarm(): boolean {
-    const { peers, resumption } = this.#options;
     const managers = this.#deps.current.node?.group()?.status().members.length ?? 0;
-    return this.#stage === 'member' && (managers * 2 > peers.length || resumption.forceNewCluster === true);
+    return this.#stage === 'member' && managers * 2 > this.#options.peers.length;
   }
 
   /** Returns whether the next round is due at once. */
@@ -193,6 +216,8 @@ export class Peer {
         return this.#joinThrough(step.inviters, signal);
       case 'create':
         if (step.stamps !== stampsBefore) return false;
+        if (this.#options.resumption.forceNewCluster === true)
+          throw refusal('forceNewCluster: no peer holds a node to continue with: check stateDir, or leave it out');
         await this.#begin();
         await this.#deps.create();
         return true;

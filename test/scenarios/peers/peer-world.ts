@@ -62,7 +62,8 @@ export class PeerProcess extends Node {
     };
     const ask = (address: string, question: Question) => this.#ask(address, question);
     const peers = world.areAlone ? [self] : world.peers;
-    const options = { peers, self, addresses, directory: this.options.stateDir, resumption: {} };
+    const resumption = { forceNewCluster: world.forced.has(machine) };
+    const options = { peers, self, addresses, directory: this.options.stateDir, resumption };
     this.peer = await Peer.open(options, { ...this.deps, local, current, create, ask });
     await this.peer.enter(signal);
     this.hasStarted = true;
@@ -98,6 +99,8 @@ export class PeerWorld {
   readonly faults: string[] = [];
   /** Whether a process that starts is given only its own address as `peers`. */
   areAlone = false;
+  /** The machines whose program passes `forceNewCluster`. */
+  readonly forced = new Set<SimMachine>();
 
   constructor(seed: number, size: number) {
     this.cluster = new SimCluster({ seed });

@@ -74,22 +74,80 @@ async function disturb(world: PeerWorld, acknowledged: string[]): Promise<void> 
   }
 }
 
+async function expectKept(world: PeerWorld, acknowledged: readonly string[]): Promise<void> {
+  const written = [...acknowledged];
+  await world.cluster.step(5_000);
+  const stores = world.machines.flatMap((machine) => world.processOn(machine)?.local.store() ?? []);
+  for (const store of stores) {
+    const names = store.view((tx) => tx.find('config', by.all())).map(({ spec }) => spec?.annotations?.name);
+    expect(names).toEqual(expect.arrayContaining(written));
+  }
+}
+
+/** A whole swarm of three that has acknowledged writes. */
+async function startWritten() {
+  const world = new PeerWorld(1, 3);
+  const acknowledged: string[] = [];
+  const writeMore = async (): Promise<void> => {
+    const before = acknowledged.length;
+    await world.cluster.step(10_000);
+    write(world, acknowledged);
+    await world.cluster.until(() => acknowledged.length > before, MINUTE_MS, 'a write');
+  };
+  await untilWhole(world);
+  await writeMore();
+  return { world, acknowledged, writeMore, machines: world.machines as [SimMachine, SimMachine, SimMachine] };
+}
+
+describe('forceNewCluster', () => {
+  it('continues from the last directory, and erases nothing when it stays in the options of all', async () => {
+    const { world, acknowledged, writeMore, machines } = await startWritten();
+    const [a, b, c] = machines;
+    for (const machine of machines) world.forced.add(machine);
+    world.wipe(a);
+    world.wipe(c);
+    world.cluster.crash(b, 'process');
+    await untilWhole(world);
+    world.cluster.crash(b, 'process');
+    await writeMore();
+    await untilWhole(world);
+    await expectKept(world, acknowledged);
+  });
+
+  it('is refused while silent peers may have later changes', async () => {
+    const { world, acknowledged, writeMore, machines } = await startWritten();
+    const [a, b, c] = machines;
+    world.cluster.crash(a, 'process');
+    world.cluster.network.partition([a.host], [b.host, c.host]);
+    await writeMore();
+    world.forced.add(a);
+    world.start(a);
+    await world.cluster.step(MINUTE_MS);
+    expect(world.faults.splice(0)).toEqual([expect.stringMatching(/forceNewCluster: .* may have later changes/)]);
+    await untilWhole(world);
+    await expectKept(world, acknowledged);
+  });
+
+  it('creates no swarm', async () => {
+    const world = new PeerWorld(1, 3);
+    for (const machine of world.machines) world.forced.add(machine);
+    world.startAll();
+    await world.cluster.step(MINUTE_MS);
+    expect(world.faults).toEqual([expect.stringContaining('forceNewCluster: no peer holds a node')]);
+  });
+});
+
 describe('identical processes', () => {
   it.each(SEEDS)('form one swarm through faults, and keep what was written: seed %i', async (seed) => {
     const world = new PeerWorld(seed, seed % 4 === 0 ? 5 : 3);
     const acknowledged: string[] = [];
-    // The first round disturbs the forming, and the second the whole swarm.
+    // The first round disturbs the forming, and the second the whole swarm, in which `forceNewCluster` may be left on.
     for (let round = 0; round < 2; round++) {
       await disturb(world, acknowledged);
       await untilWhole(world);
+      if (seed % 3 === 0) for (const machine of world.machines) world.forced.add(machine);
     }
-    const written = [...acknowledged];
-    await world.cluster.step(5_000);
-    const stores = world.machines.flatMap((machine) => world.processOn(machine)?.local.store() ?? []);
-    for (const store of stores) {
-      const names = store.view((tx) => tx.find('config', by.all())).map(({ spec }) => spec?.annotations?.name);
-      expect(names).toEqual(expect.arrayContaining(written));
-    }
+    await expectKept(world, acknowledged);
   });
 
   it('create no second swarm when a majority has lost its directories, and the last one is cut off', async () => {
