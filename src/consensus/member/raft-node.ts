@@ -407,7 +407,8 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     if (this.#state.kind !== 'open') return;
     const { member } = this.#state;
     this.#leave({ kind: 'failed', error });
-    member.end(error);
+    // The error is about this member. The others may still commit its proposals, and answer its readers.
+    member.end(member.isAlone ? error : new SwarmError(Code.UNAVAILABLE, error.message, { cause: error }));
     this.#stop?.abort(canceled('the raft member'));
   }
 

@@ -7,7 +7,8 @@ import type { Client } from '../../../src/client/index.js';
 import { ManagerChannel } from '../../../src/client/simulated-client.js';
 import { StackCalls } from '../../../src/client/stack-calls.js';
 import type { RpcChannel } from '../../../src/rpc/index.js';
-import { by, type SimCluster } from '../../../src/simulation.js';
+import type { SimMachine } from '../../../src/sim/machine.js';
+import { by, simulatedClient, type SimCluster } from '../../../src/simulation.js';
 import { startSwarm } from './swarm.js';
 import { failure } from './tour.js';
 
@@ -208,4 +209,31 @@ it('numbers the slots of a job from 0, and runs it again after any update, as Do
   expect(await cluster.wait(swarm.tasks.list())).toMatchObject([{ slot: 0 }]);
   const labelled = await cluster.wait(swarm.services.update('job', (spec) => void (spec.labels['a'] = 'b')));
   expect(labelled.jobStatus?.jobIteration).toBe(1);
+});
+
+async function startThree() {
+  const { cluster, swarm } = await startSwarm({ seed: 1 }, 3);
+  await cluster.wait(swarm.resources('counter').create({ name: 'c', payload: 0 }));
+  await cluster.step(5_000);
+  const leader = cluster.leader as SimMachine;
+  return { cluster, leader, followers: cluster.serving.filter((one) => one !== leader) as [SimMachine, SimMachine] };
+}
+
+it('does not refuse a write that the others have stored, when the disk of the leader fails', async () => {
+  const { cluster, leader, followers } = await startThree();
+  const counters = simulatedClient(cluster, followers[0]).resources<number>('counter');
+  const raising = counters.update('c', (spec) => {
+    if (cluster.leader === leader) leader.disk.failNext('sync', 'EIO');
+    spec.payload++;
+  });
+  expect((await cluster.wait(raising)).payload).toBe(1);
+});
+
+it('does not take the removal of its manager for that of an object', async () => {
+  const { cluster, leader, followers } = await startThree();
+  const counters = simulatedClient(cluster, leader).resources<number>('counter');
+  for (const follower of followers) cluster.crash(follower, 'process');
+  const raising = counters.update('c', (spec) => void spec.payload++);
+  cluster.start(followers[0], { forceNewCluster: true });
+  expect((await cluster.wait(raising)).payload).toBe(1);
 });
