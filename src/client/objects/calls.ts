@@ -96,7 +96,8 @@ export interface Leading {
    * resource's `status`.
    *
    * **What `leader.client` creates is removed when the resource has been,** also a volume. The label
-   * `com.swarmkit.owner` marks it. The loop ends only by its signal, by `close`, or if it is refused.
+   * `com.swarmkit.owner` marks it. The removal also aborts `leader.signal`. The loop ends only by its signal, by `close`,
+   * or if it is refused.
    */
   control<Payload = unknown, Status = unknown>(
     kind: string,

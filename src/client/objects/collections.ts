@@ -78,9 +78,10 @@ export function updating<T, PlainSpec, M extends Stored, Spec extends Annotated>
           const copy = toPlain(kind.specSchema, old);
           const result = edit(copy as Parameters<typeof edit>[0], kind.plain(object) as T);
           const edited: unknown = (await orAborted(Promise.resolve(result), manager.signal)) ?? copy;
-          // A controller replaces whole specs, and does not know of the label.
-          const owner = manager.scope.owner && old?.annotations?.labels[OWNER_LABEL];
-          const given = ownedBy(owner, fromPlain(kind.specSchema, edited, 'spec', old) as unknown as Spec);
+          const read = fromPlain(kind.specSchema, edited, 'spec', old) as unknown as Spec;
+          // Others may remove the label. A controller replaces whole specs, and does not know of it.
+          const isKept = (manager.scope.owner ?? read.annotations?.labels[OWNER_LABEL]) !== undefined;
+          const given = ownedBy(isKept ? old?.annotations?.labels[OWNER_LABEL] : undefined, read);
           if (isSameSpec(kind, given, old)) return undefined;
           const spec = (await complete?.(manager, given, old)) ?? given;
           if (spec !== given && isSameSpec(kind, spec, old)) return undefined;
@@ -102,8 +103,11 @@ export function removing<M extends Stored>(client: Manager, kind: Removable<M>):
   };
 }
 
+/** The caller's value never counts: a copy of a spec would be removed with the owner of the original. */
 function ownedBy<Spec extends Annotated>(owner: string | undefined, spec: Spec): Spec {
   const { annotations } = spec;
-  if (owner === undefined || annotations === undefined) return spec;
-  return { ...spec, annotations: { ...annotations, labels: { ...annotations.labels, [OWNER_LABEL]: owner } } };
+  if (annotations === undefined || annotations.labels[OWNER_LABEL] === owner) return spec;
+  const { [OWNER_LABEL]: _given, ...others } = annotations.labels;
+  const labels = owner === undefined ? others : { ...others, [OWNER_LABEL]: owner };
+  return { ...spec, annotations: { ...annotations, labels } };
 }

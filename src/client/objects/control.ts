@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import type * as api from '../../api/index.js';
-import { errorText, ignoreMissing, RetryByKey, runTogether } from '../../base/index.js';
+import { errorText, ignoreMissing, LinkedController, RetryByKey, runTogether } from '../../base/index.js';
+import { ClientError } from '../types.js';
 import type { Filter, Leader } from './calls.js';
 import { serviceKind, type Stored, type WithSpec } from './kinds.js';
 import { leaderOf } from './lead.js';
@@ -60,6 +61,8 @@ class ControlLoop<M extends Stored> {
   readonly #keys = new Map<string, string>();
   /** The keys whose work waits, runs or has failed. */
   readonly #unfinished = new Set<string>();
+  /** By key, while the object is watched. A call that waits for a removed object would keep what that owns for ever. */
+  readonly #lives = new Map<string, LinkedController>();
 
   constructor(holder: Manager, token: number, subject: Subject<M>, controlling: Controlling) {
     this.#holder = holder;
@@ -73,7 +76,7 @@ class ControlLoop<M extends Stored> {
       laneOf: () => '',
       work: async (key, signal) => {
         this.#unfinished.add(key);
-        const manager = holder.with({ signal });
+        const manager = holder.with({ signal: this.#lives.get(key)?.signal ?? signal });
         await (key === SWEEP ? this.#sweep(manager) : this.#examine(manager, key));
         this.#unfinished.delete(key);
       },
@@ -100,11 +103,21 @@ class ControlLoop<M extends Stored> {
         const key = ownerOf(kind.name, object.id, name);
         if (action !== 'remove') this.#keys.set(name, key);
         else if (this.#keys.get(name) === key) this.#keys.delete(name);
+        if (action === 'create') this.#lives.set(key, new LinkedController(manager.signal));
+        if (action === 'remove') this.#endLife(key);
         this.#work.push(key);
       }
       if (isFirst) this.#work.push(SWEEP);
       isFirst = false;
     }
+  }
+
+  #endLife(key: string): void {
+    using life = this.#lives.get(key);
+    life?.abort(
+      new ClientError('not-found', `${this.#subject.kind.name} ${idInOwner(key).name} is no longer controlled`),
+    );
+    this.#lives.delete(key);
   }
 
   async #repeat(manager: Manager): Promise<never> {

@@ -85,6 +85,32 @@ it('removes what an object has left while no controller ran, and nothing else', 
   expect((await cluster.wait(swarm.secrets.get('again'))).id).not.toBe(before.id);
 });
 
+it('ends the call for a removed object, and removes what that owns', async () => {
+  const { cluster, swarm, sites, names, create } = await start();
+  runSites(swarm);
+  await create('blog', 'a');
+  await cluster.step(1_000);
+  await cluster.wait(sites.update('blog', (spec) => void (spec.payload = 'hangs')));
+  await cluster.step(1_000);
+  await cluster.wait(sites.remove('blog'));
+  await cluster.step(5_000);
+  expect(await names()).toEqual([]);
+});
+
+it('leaves the copies that others have made of its objects', async () => {
+  const { cluster, swarm, sites, names, create } = await start();
+  runSites(swarm);
+  await create('blog', 'a');
+  await cluster.step(1_000);
+  const { labels } = (await cluster.wait(swarm.services.get('site-blog'))).spec;
+  await cluster.wait(swarm.secrets.create({ name: 'created', labels, data: 'a' }));
+  await cluster.wait(swarm.secrets.create({ name: 'updated', data: 'a' }));
+  await cluster.wait(swarm.secrets.update('updated', (spec) => ({ ...spec, labels })));
+  await cluster.wait(sites.remove('blog'));
+  await cluster.step(5_000);
+  expect(await names()).toEqual(['created', 'updated']);
+});
+
 it('undoes nothing when a paused copy wakes up', async () => {
   const { cluster, swarm, sites, create } = await start();
   const paused = new Program(cluster);
