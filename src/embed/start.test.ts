@@ -176,6 +176,19 @@ describe('an embedded node', () => {
     expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
   });
 
+  it('stops the processes of an earlier run when it resumes with an executor of its caller', async () => {
+    const stateDir = newDirectory();
+    const first = await start({ stateDir, executor: 'process' });
+    const mark = `LEFT_BY=${first.id}`;
+    const container = { image: 'none', command: ['sleep', '100'], env: [mark] };
+    await first.client.services.create({ name: 'web', task: { container } });
+    await vi.waitUntil(async () => (await first.client.services.status('web')).runningTasks === 1, PATIENTLY);
+    await first.close();
+    expect(processesWith(mark)).not.toEqual([]);
+    await using _again = await start({ stateDir });
+    await vi.waitFor(() => expect(processesWith(mark)).toEqual([]), { timeout: 10_000 });
+  });
+
   it('logs through the logger of its caller, even if that throws', async () => {
     const messages: string[] = [];
     const write = (_fields: unknown, message: string): never => {
