@@ -48,8 +48,10 @@ describe('a RaftNode whose disk fails', () => {
     }
     expect(await running.ended).toMatchObject({ code });
     await expect(proposeCreation(running.node, running.store, 'late')).rejects.toMatchObject({
-      code: Code.FAILED_PRECONDITION,
+      code: Code.UNAVAILABLE,
     });
+    // A watch or a lease would end at any other code, although its manager starts again.
+    expect(() => running.node.changesSince(0n)).toThrow(expect.objectContaining({ code: Code.UNAVAILABLE }));
     disk = disk.crash();
     expect((await start()).store.ids).toEqual(ids(1, 3));
   });

@@ -323,7 +323,7 @@ describe('a RaftNode that starts again', () => {
     await expect(node.open(NEVER)).rejects.toMatchObject({ code: Code.FAILED_PRECONDITION });
     await stop();
     expect(node.status()).toMatchObject({ isLeading: false, leaderId: 0n });
-    const refused = expect.objectContaining({ code: Code.FAILED_PRECONDITION });
+    const refused = expect.objectContaining({ code: Code.UNAVAILABLE });
     expect(() => node.propose(creation('x'), { committed: () => undefined, lost: () => undefined })).toThrow(refused);
   });
 });

@@ -125,12 +125,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
 
   /** @inheritdoc */
   propose(actions: Uint8Array, outcome: ProposalOutcome): void {
-    if (this.#state.kind === 'new') throw notYetMember();
-    if (this.#state.kind !== 'open') {
-      const cause = this.#state.kind === 'failed' ? { cause: this.#state.error } : {};
-      throw new SwarmError(Code.FAILED_PRECONDITION, RAFT_TEXTS.stopped, cause);
-    }
-    this.#state.member.propose(actions, outcome);
+    this.#opened().member.propose(actions, outcome);
   }
 
   /**
@@ -389,7 +384,7 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
   #opened(): Opened {
     if (this.#state.kind === 'open') return this.#state;
     if (this.#state.kind === 'new') throw notYetMember();
-    throw new SwarmError(Code.FAILED_PRECONDITION, RAFT_TEXTS.stopped);
+    throw new SwarmError(Code.UNAVAILABLE, RAFT_TEXTS.stopped, this.failure && { cause: this.failure });
   }
 
   #remove(what: Removed): void {
