@@ -20,6 +20,7 @@ import { checkEngineSwarm } from '../../daemon/engine-swarm.js';
 import { runEngine } from '../../daemon/engine.js';
 import { withListenFlag } from '../../daemon/flag-error.js';
 import { createLocalNode, ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
+import { Mark } from '../../daemon/mark.js';
 import { raftTiming } from '../../daemon/raft-timing.js';
 import { checkSocketPath } from '../../daemon/socket-path.js';
 import { createWorld, type World } from '../../daemon/world.js';
@@ -72,12 +73,10 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     const restored = await restoreFromFlags(flags, world, signal);
     await importFromFlags(flags, nodeDirectory(flags), resumption(flags).unlockKey, world, signal).catch(withRemedy);
     await checkForcedState(flags, nodeDirectory(flags), world.deps.disk);
-    if (flags.forceNewCluster === true) {
-      world.deps.log.warn({}, 'all other managers are removed: leave out --force-new-cluster at the next start');
-    }
+    const start = { ...flags, forceNewCluster: await forcesOnce(flags, observation.ready, world) };
     if (flags.engineApi === undefined)
-      await runNode(flags, restored?.unlockKey, withLinks(world, dashboard), observation, signal);
-    else await runWithEngineApi(flags, flags.engineApi, withLinks(world, dashboard), observation, signal);
+      await runNode(start, restored?.unlockKey, withLinks(world, dashboard), observation, signal);
+    else await runWithEngineApi(start, flags.engineApi, withLinks(world, dashboard), observation, signal);
     return 0;
   } catch (error) {
     if (signal.aborted) return 0;
@@ -88,6 +87,25 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     await releasing;
     await world.close();
   }
+}
+
+/** Whether this start forces a new cluster. A flag that stays in a unit would erase what others have accepted since. */
+async function forcesOnce(flags: DaemonFlags, ready: Promise<void>, { deps }: World): Promise<boolean> {
+  const forced = new Mark(nodeDirectory(flags), 'forced', deps);
+  if (flags.forceNewCluster !== true) {
+    await forced.clear();
+    return false;
+  }
+  if (await forced.isSet()) {
+    deps.log.warn({}, `an earlier start has used --force-new-cluster: to use it again, remove ${forced.path}`);
+    return false;
+  }
+  ready
+    .then(() => forced.set())
+    .catch((error: unknown) =>
+      deps.log.error({ error: errorText(error) }, 'leave out --force-new-cluster at the next start'),
+    );
+  return true;
 }
 
 /** Text for terminals, JSON for everything else. */

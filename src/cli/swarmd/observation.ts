@@ -27,14 +27,29 @@ export interface ObservationFlags {
 
 /** The servers for metrics and debug pages. They do not affect the node. */
 export class Observation implements AsyncDisposable {
-  /** The running node, if there is one. */
-  node: Node | undefined;
+  #node: Node | undefined;
+  readonly #ready = Promise.withResolvers<void>();
   readonly #servers: HttpServer[] = [];
   readonly #clock: Clock;
   #loopSampling: Disposable | undefined;
 
   private constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The running node, if there is one. */
+  get node(): Node | undefined {
+    return this.#node;
+  }
+
+  set node(node: Node | undefined) {
+    this.#node = node;
+    node?.ready.then(this.#ready.resolve, () => undefined);
+  }
+
+  /** Resolves when a node is ready for the first time. */
+  get ready(): Promise<void> {
+    return this.#ready.promise;
   }
 
   /** Starts the servers in the flags. If an address is in use, it throws an error that names the flag. */

@@ -14,10 +14,10 @@ import {
 } from '../../base/index.js';
 import { CertificateClient, KeyFiles, networkConnector } from '../../ca/index.js';
 import type { CurrentNode } from '../../daemon/local-node.js';
+import { Mark } from '../../daemon/mark.js';
 import { StateFile, type LocalNode, type Resumption } from '../../engine-api/index.js';
 import { RemotesFile, type NodeDeps } from '../../node/index.js';
 import { savedAddresses, type Addresses } from '../addresses.js';
-import { Mark } from '../mark.js';
 import { resumeNode } from '../resume-node.js';
 import {
   emptyStep,
