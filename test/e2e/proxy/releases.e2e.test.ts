@@ -1,14 +1,16 @@
-import { beforeAll, expect } from 'vitest';
+import { chromium } from 'playwright-core';
+import { beforeAll, expect, onTestFinished } from 'vitest';
 
 import { STEP_TIMEOUT_MS, useSteps } from '../../support/lab/journey.js';
 import { useLab } from '../../support/lab/lab.js';
+import { serveDashboard } from '../../support/monitoring/served-dashboard.js';
 import { PROXY_LAB } from '../../support/proxy/proxy-lab.js';
 import { COUNTS, failsAThird, ReleasedShop } from '../../support/proxy/released-shop.js';
-import { requires } from '../../support/runner/requirements.js';
+import { BROWSER, requires } from '../../support/runner/requirements.js';
 
 const RATE = Number(process.env['RELEASE_RATE'] ?? 10);
 
-requires({ ...PROXY_LAB, postgres: true })('examples/shop under steady requests', () => {
+requires({ ...PROXY_LAB, postgres: true, browser: true })('examples/shop under steady requests', () => {
   const lab = useLab();
   const step = useSteps();
   let shop: ReleasedShop;
@@ -46,4 +48,20 @@ requires({ ...PROXY_LAB, postgres: true })('examples/shop under steady requests'
       expect((await shop.swarm.trySwarmctl('cluster doctor --json')).stdout).toContain(counts);
     });
   }
+
+  step('has the verdict on the last release in the dashboard, with its counts', async () => {
+    const browser = await chromium.launch({ executablePath: BROWSER, args: ['--no-sandbox'] });
+    onTestFinished(() => browser.close());
+    const page = await browser.newPage();
+    page.setDefaultTimeout(STEP_TIMEOUT_MS);
+    await page.goto(await serveDashboard(lab, shop.swarm.manager.swarmd.controlSocket));
+    await page.locator('.problems').getByText(COUNTS).first().waitFor();
+    await page.goto(new URL('#/stacks/shop', page.url()).href);
+    const deployments = page.locator('.deployments > li');
+    const [rollback, release] = [deployments.nth(0), deployments.nth(1)];
+    await rollback.getByText('current', { exact: true }).waitFor();
+    await release.locator('summary').click();
+    const verdict = release.getByRole('row').filter({ hasText: COUNTS });
+    expect(await verdict.getByRole('cell').allInnerTexts()).toEqual(expect.arrayContaining(['failed']));
+  });
 });
