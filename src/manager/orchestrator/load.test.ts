@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from 'vitest';
 
-import { TaskState, UpdateConfigSchema } from '../../api/index.js';
+import { imageOfSpec, TaskState, TaskStatusSchema, UpdateConfigSchema } from '../../api/index.js';
 import { SimClock } from '../../sim/index.js';
 import { by, type ObjectEvent, type Store, type WatchOptions } from '../../store/index.js';
 import { FakeLog } from '../../store/log.test-helper.js';
@@ -66,6 +66,33 @@ describe('many tasks', () => {
     expect(marked()).toBe(27_000);
     await cluster.clock.advance(0);
     expect(marked()).toBe(45_000);
+    await cluster.stop();
+  });
+
+  it('without a node are updated in groups, while those that run are updated singly', async () => {
+    const { cluster, log } = await loaded();
+    cluster.start(...createOrchestrators(cluster.deps));
+    await cluster.service('s', serviceSpec('web:1', { mode: replicatedMode(1_002) }));
+    await cluster.clock.settle();
+    const running = cluster.tasks('s').slice(0, 2);
+    for (const { id } of running) await cluster.setTask(id, TaskState.RUNNING, { nodeId: 'n0' });
+    const status = create(TaskStatusSchema, { state: TaskState.PENDING, err: 'no suitable node' });
+    const refuseNewTasks = async (): Promise<boolean> => {
+      const fresh = cluster.tasks('s').filter((task) => task.status?.state === TaskState.NEW);
+      await cluster.store.batch((batch) => {
+        for (const task of fresh) batch.update((tx) => tx.update('task', { ...task, status }));
+      });
+      await cluster.clock.advance(0);
+      return fresh.length > 0;
+    };
+    await refuseNewTasks();
+    const before = log.proposals;
+    await cluster.setImage('s', 'web:2', { parallelism: 1n });
+    await cluster.clock.advance(0);
+    while (await refuseNewTasks());
+    expect(cluster.wanted('s').filter(({ spec }) => imageOfSpec(spec) === 'web:2')).toHaveLength(1_001);
+    expect(cluster.running('s')).toHaveLength(2);
+    expect(log.proposals - before).toBeLessThan(150);
     await cluster.stop();
   });
 

@@ -51,6 +51,10 @@ interface EarlierWork {
   readonly now: Instant;
 }
 
+/** Once this many new tasks have found no node, an update replaces further tasks without one in growing groups. */
+const VACANT_FOR_GROUPS = 16;
+const GROUP_MAX = 500;
+
 const NO_WORK: EarlierWork = { made: [], unfinished: [], now: { nowMs: 0, monotonicMs: 0 } };
 
 /**
@@ -131,14 +135,17 @@ export class UpdateRun {
     this.#changed.add(work.key);
   }
 
-  /** Judges the slots in progress that have changed. Call it before {@link takeTurns}. */
-  findVacant(isVacant: (key: string, wasVacant: boolean) => boolean): void {
+  /** Judges the slots in progress that have changed. Returns whether some are left. Call it before {@link takeTurns}. */
+  findVacant(isVacant: (key: string, wasVacant: boolean) => boolean, slotsMax: number): boolean {
+    let left = slotsMax;
     for (const key of this.#changed) {
+      if (left-- === 0) break;
+      this.#changed.delete(key);
       const work = this.#works.get(this.#awaited.get(key) ?? '');
       if (work !== undefined && isVacant(key, work.wasVacant === true || this.#vacant.has(key))) this.#vacant.add(key);
       else this.#vacant.delete(key);
     }
-    this.#changed.clear();
+    return this.#changed.size > 0;
   }
 
   get vacantSlots(): ReadonlySet<string> {
@@ -175,6 +182,21 @@ export class UpdateRun {
     while (turns.length < free && this.#waiting.size > 0) {
       const key = this.#queue[this.#next++];
       if (key !== undefined && this.#waiting.delete(key)) turns.push(key);
+    }
+    return turns;
+  }
+
+  /**
+   * Takes slots that have no node, beyond the parallelism: as many as have found none in the new version either. Such
+   * slots hold up no others, but taken singly each would cost three commits.
+   */
+  takeVacantTurns(lacksNode: (key: string) => boolean): readonly string[] {
+    if (this.#stopped || this.#vacant.size < VACANT_FOR_GROUPS || this.#pauses.length > 0) return [];
+    const turns: string[] = [];
+    for (const key of this.#suspects) {
+      if (turns.length >= Math.min(this.#vacant.size, GROUP_MAX) - this.#busySlots || !lacksNode(key)) break;
+      this.#suspects.delete(key);
+      if (this.#waiting.delete(key)) turns.push(key);
     }
     return turns;
   }

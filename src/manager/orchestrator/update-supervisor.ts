@@ -15,7 +15,7 @@ import {
   type Service,
   type Task,
 } from '../../api/index.js';
-import type { Instant, Pace, Random } from '../../base/index.js';
+import { LONG_STEP, type Instant, type Pace, type Random } from '../../base/index.js';
 import { isFailing, objectsIn } from '../../specs/member-health.js';
 import { sameVersion } from '../../specs/member-versions.js';
 import { awaitedMember } from '../../specs/member-waits.js';
@@ -101,10 +101,10 @@ export class UpdateSupervisor {
       now,
     }));
     const run = new UpdateRun(service, dirty, earlier);
-    batch.update((tx) => {
-      for (const task of earlier.made)
-        if (replacesServer(service, tasksIn(tx, service, task), task.id)) run.mustRun(task.id);
-    });
+    for (const task of earlier.made) {
+      if (batch.update((tx) => replacesServer(service, tasksIn(tx, service, task), task.id))) run.mustRun(task.id);
+      if (pace.isDue()) await pace.rest();
+    }
     this.#runs.set(service.id, run);
     this.#awake.add(service.id);
   }
@@ -232,10 +232,19 @@ export class UpdateSupervisor {
     }
     const { monotonicMs } = context;
     const factory = new TaskFactory(run.service, context.cluster, context.nowMs, this.random);
+    const findVacant = (tx: ReadTransaction, slotsMax: number): boolean =>
+      run.findVacant((key, wasVacant) => isVacant(tx, tasksAt(tx, run, key), wasVacant), slotsMax);
+    while (batch.update((tx) => findVacant(tx, SLOTS_PER_PASS))) if (pace.isDue(LONG_STEP)) await pace.rest();
     const takeTurns = (): readonly string[] =>
       batch.update((tx) => {
-        run.findVacant((key, wasVacant) => isVacant(tx, tasksAt(tx, run, key), wasVacant));
-        return run.takeTurns(monotonicMs, (key) => !tasksAt(tx, run, key).some(isUp), hold?.takesTurns === false);
+        findVacant(tx, Infinity);
+        const turns = run.takeTurns(
+          monotonicMs,
+          (key) => !tasksAt(tx, run, key).some(isUp),
+          hold?.takesTurns === false,
+        );
+        if (turns.length > 0 || hold !== undefined || memberOf(run.service) !== undefined) return turns;
+        return run.takeVacantTurns((key) => isVacant(tx, tasksAt(tx, run, key), false));
       });
     for (let turns = takeTurns(); turns.length > 0; turns = takeTurns()) {
       for (const key of turns) {
