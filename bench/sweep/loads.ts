@@ -1,5 +1,6 @@
 import { Mount_Type, NAMESPACE_LABEL } from '../../src/api/index.js';
 import { HOST_LABEL } from '../../src/features/proxy/model/labels.js';
+import { enabledProxy } from '../../src/features/proxy/model/records.js';
 import { swarmctl } from './commands.js';
 import { withLongLists } from './long-lists.js';
 import type { SweptSwarm } from './swept-swarm.js';
@@ -76,8 +77,8 @@ const STACK = [
   { name: 'mail', image: 'mail:1', pool: 'none' },
 ];
 
-/** Makes the calls of `docker stack deploy`. */
-async function createStack({ control }: SweptSwarm, stack: string): Promise<void> {
+/** Makes the calls of `docker stack deploy`. The stack has a host name if the swarm has a proxy. */
+export async function createStack({ control, cluster }: SweptSwarm, stack: string): Promise<void> {
   const labels = { [NAMESPACE_LABEL]: stack };
   const secretName = `${stack}_password`;
   const { secret } = await control.createSecret(
@@ -97,7 +98,7 @@ async function createStack({ control }: SweptSwarm, stack: string): Promise<void
       placement: { constraints: [`node.labels.pool==${pool}`] },
     };
     const mode = { case: 'replicated', value: { replicas: 1n } } as const;
-    const site = name === 'web' && { [HOST_LABEL]: `${stack}.example.org` };
+    const site = name === 'web' && cluster.view(enabledProxy) && { [HOST_LABEL]: `${stack}.example.org` };
     await control.createService(
       { spec: { annotations: { name: `${stack}_${name}`, labels: { ...labels, ...site } }, task, mode } },
       CALL,

@@ -2,7 +2,7 @@ import { IS_QUICK } from '../harness/quick.js';
 import type { Row } from '../harness/row.js';
 import { figure } from '../harness/table.js';
 import { LOADS } from './loads.js';
-import { NEW_SERVICES, sweep, type Outcome } from './sweep.js';
+import { NEW_SERVICES, NEW_STACKS, sweep, type Outcome } from './sweep.js';
 
 const GROWTH = 10;
 
@@ -13,7 +13,7 @@ const [STALL_MS_MAX, RATIO_MAX] = [100, 12];
 const NOTICEABLE_MS = 100;
 
 /** Listed for each load, also if they meet the goals. The use with the longest stall is too. */
-const ALWAYS_LISTED = ['the load is built', 'an idle minute', NEW_SERVICES];
+const ALWAYS_LISTED = ['the load is built', 'an idle minute', NEW_SERVICES, NEW_STACKS];
 
 /** Tries every use on every load, at the usual size and at ten times that. It prints its own table. */
 export async function run(): Promise<readonly Row[]> {

@@ -4,7 +4,7 @@ import { by } from '../../src/store/index.js';
 import { callUses } from './calls.js';
 import { commandUses, swarmctl } from './commands.js';
 import { deploy } from './deploy.js';
-import type { Load } from './loads.js';
+import { createStack, type Load } from './loads.js';
 import { dashboardUses, engineUses } from './routes.js';
 import { SweptSwarm, type Cost } from './swept-swarm.js';
 import { CALL, Target, type Use } from './target.js';
@@ -12,6 +12,7 @@ import { CALL, Target, type Use } from './target.js';
 const WORKERS = 10;
 
 export const NEW_SERVICES = '100 new services in stacks';
+export const NEW_STACKS = '4 new stacks with volumes and host names';
 
 /** Virtual times: after which a read and a change are interrupted, and for which its effects count at least. */
 const [READ_MS_MAX, CHANGE_MS_MAX, EFFECTS_MS] = [2_000, 4_000, 200];
@@ -22,6 +23,7 @@ const SETTLE_MS = 40_000;
 /** What no table lists. */
 const DEPLOYMENTS: readonly Use[] = [
   { name: NEW_SERVICES, effect: 'changes', run: createServices },
+  { name: NEW_STACKS, effect: 'changes', run: createStacks },
   { name: 'an unchanged deployment', effect: 'changes', run: (target) => deploy(target) },
   { name: 'a changed deployment', effect: 'changes', run: (target) => deploy(target, 2) },
 ];
@@ -135,6 +137,11 @@ async function attempt({ effect, run }: Use, target: Target): Promise<string | u
 
 async function createServices({ swarm }: Target): Promise<undefined> {
   for (let at = 0; at < 100; at++) await createService(swarm, `new${at % 20}`, `web${at}`);
+  return undefined;
+}
+
+async function createStacks({ swarm }: Target): Promise<undefined> {
+  for (let at = 0; at < 4; at++) await createStack(swarm, `later${at}`);
   return undefined;
 }
 

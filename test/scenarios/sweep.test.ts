@@ -1,9 +1,10 @@
 // The short form of the benchmark `sweep`. It counts the steps of arrays instead of measuring time.
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 
 import { LOADS, type Load } from '../../bench/sweep/loads.js';
-import { sweep, type Outcome } from '../../bench/sweep/sweep.js';
+import { NEW_SERVICES, NEW_STACKS, sweep, type Outcome } from '../../bench/sweep/sweep.js';
 import type { Use } from '../../bench/sweep/target.js';
+import { Table } from '../../src/store/table.js';
 import { arraySteps } from '../dialogues/array-steps.test-helper.js';
 
 const SMALL = 20;
@@ -79,6 +80,34 @@ it('does no quadratic work for any command, route, call or action in a sick swar
   const refused = [...outcomes].filter(([, { refusal }]) => refusal !== undefined);
   const unexplained = refused.filter(([name]) => !Object.values(REFUSED).some((pattern) => pattern.test(name)));
   expect(unexplained.map(([name, { refusal }]) => `${name}: ${refusal?.slice(0, 50)}`)).toEqual([]);
+});
+
+it('reads no long list of services or records to answer a request for a new service', async () => {
+  const readers = new Set<string>();
+  const around = async (tryAll: () => Promise<void>): Promise<void> => {
+    // oxlint-disable-next-line typescript/unbound-method -- it is called with its table
+    const { find } = Table.prototype;
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = Infinity;
+    const spy = vi.spyOn(Table.prototype, 'find').mockImplementation(function (this: Table<never>, finder) {
+      const found = find.call(this, finder);
+      const isLong = ['service', 'resource'].includes(this.name) && found.length >= SMALL;
+      const { stack = '' } = isLong ? new Error() : {};
+      if (stack.includes('control-api/')) readers.add(stack.split('\n').slice(3, 8).join('\n'));
+      return found;
+    });
+    onTestFinished(() => {
+      spy.mockRestore();
+      Error.stackTraceLimit = stackTraceLimit;
+    });
+    await tryAll();
+    expect(spy).toHaveBeenCalled();
+    spy.mockRestore();
+  };
+  const includes = ({ name }: Use): boolean => [NEW_SERVICES, NEW_STACKS].includes(name);
+  const options = { processorMs: () => 0, includes, around, skipsEndings: true };
+  await sweep(LOADS['services in small stacks']!, 5 * SMALL, options);
+  expect([...readers]).toEqual([]);
 });
 
 it('does no quadratic work for the lists of a spec', async () => {

@@ -6,6 +6,7 @@ import {
   PortConfig_PublishMode,
   unlessInternal,
   serviceNetworks,
+  stackOf,
   type Network,
   type PortConfig,
   type Service,
@@ -107,7 +108,8 @@ export function checkPorts(
   const host = new Set([...publishedPorts(spec, PortConfig_PublishMode.HOST), ...fixedKeys(privatePortsOf(spec.task))]);
   if (ingress.size === 0 && host.size === 0) return;
   // The index does not know the ports of successors.
-  for (const service of successorOf === undefined ? holdersOfPorts(tx, spec) : tx.find('service', by.all())) {
+  const deployed = successorOf === undefined ? [] : tx.find('service', by.stack(stackOf(spec) ?? ''));
+  for (const service of [...holdersOfPorts(tx, spec), ...deployed]) {
     if (service.id === before?.id) continue;
     const successor = successorOf?.(service);
     const { task, endpoint } = successor ?? service.spec ?? {};

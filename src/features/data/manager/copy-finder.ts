@@ -5,6 +5,7 @@ import {
   CopyStanding,
   DataCopySchema,
   type DataCopy,
+  type DataRecord,
   type ListCopiesRequest,
   type ListCopiesResponse_Failure,
 } from '../../../api/index.js';
@@ -13,7 +14,9 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import {
   copiesOf,
   dataRecord,
+  dataRecordIn,
   dataRecords,
+  dataResourcesOf,
   isAsideName,
   isPerSlot,
   isSetAside,
@@ -78,7 +81,7 @@ export class CopyFinder {
     const { store } = this.deps;
     const { detailsNodeId = '' } = query;
     const nodeIds = store.view((tx) => tx.find('node', by.all())).map(({ id }) => id);
-    const entries = store.view(dataRecords).flatMap(({ copies }) => copies);
+    const entries = store.view((tx) => recordsFor(tx, query)).flatMap(({ copies }) => copies);
     const untoldIds = new Set(entries.flatMap(({ id, toldId }) => (toldId === '' ? id : [])));
     const answers = await askNodes(nodeIds, this.deps, signal, { timeoutMs: patience.listMs });
     const { byName, failures, answeredNodeIds } = answers;
@@ -124,11 +127,12 @@ export function forClients(copy: KnownCopy): DataCopy {
 type ByName = ReadonlyMap<string, readonly VolumeInstance[]>;
 
 /** The names of the volumes that the query asks for, sorted. */
-function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: CopyQuery, byName: ByName): string[] {
-  const recorded = new Set(dataRecords(tx).flatMap(({ volume }) => (isAsideName(volume) ? [] : volume)));
-  const users = volumeUsers(tx);
+function volumesFor(tx: ReadTransaction, query: CopyQuery, byName: ByName): string[] {
+  const { volumes = [], directories = [] } = query;
+  const recorded = new Set(recordsFor(tx, query).flatMap(({ volume }) => (isAsideName(volume) ? [] : volume)));
+  const users = volumes.length + directories.length === 0 ? volumeUsers(tx) : undefined;
   const isOfSwarm = (name: string): boolean =>
-    recorded.has(name) || users.of(name).length > 0 || byName.get(name)?.some(wasLeftBySwarm) === true;
+    recorded.has(name) || users?.of(name)[0] !== undefined || byName.get(name)?.some(wasLeftBySwarm) === true;
   const directoriesOf = (name: string): readonly string[] => [
     ...(dataRecord(tx, name)?.copies ?? []).flatMap(({ role, directory }) => (role === CopyRole.GONE ? [] : directory)),
     ...(byName.get(name) ?? []).map(({ directory }) => directory),
@@ -137,10 +141,13 @@ function volumesFor(tx: ReadTransaction, { volumes = [], directories = [] }: Cop
   const isAskedFor = (name: string): boolean =>
     volumes.some((pattern) => slotOfVolume(pattern, name) !== undefined) ||
     (directories.length > 0 && directoriesOf(name).some(isAskedDirectory));
-  const known = [...recorded, ...byName.keys()].filter(
-    volumes.length + directories.length === 0 ? isOfSwarm : isAskedFor,
-  );
+  const known = [...recorded, ...byName.keys()].filter(users === undefined ? isAskedFor : isOfSwarm);
   return [...new Set([...known, ...volumes.filter((name) => !isPerSlot(name))])].sort();
+}
+
+function recordsFor(tx: ReadTransaction, { volumes = [], directories = [] }: CopyQuery): readonly DataRecord[] {
+  const isByName = volumes.length > 0 && directories.length === 0;
+  return isByName ? dataResourcesOf(tx, volumes).map(dataRecordIn) : dataRecords(tx);
 }
 
 function wasLeftBySwarm(instance: VolumeInstance): boolean {

@@ -74,12 +74,13 @@ export class ExternalVolumes implements Component {
       readsAll: true,
       observe: ({ object }) => void unasked.add(object.id),
       act: async () => {
-        const services = store.view((now) => now.find('service', by.all()));
+        const isDue = dueMs !== undefined && clock.monotonicMs() >= dueMs;
+        const services = unasked.size > 0 || isDue ? store.view((now) => now.find('service', by.all())) : [];
         const nodeIds = [...unasked];
         unasked.clear();
         const failed = await this.#ask(nodeIds, services.flatMap(undescribedVolumes), services, signal);
         for (const id of store.view(readyNodeIds)) if (failed.has(id)) unasked.add(id);
-        if (dueMs !== undefined && clock.monotonicMs() >= dueMs) {
+        if (isDue) {
           await this.#review(services, signal);
           dueMs = undefined;
         }

@@ -18,7 +18,7 @@ const KEPT_FOR: Index<Resource> = {
 const USED_BY: Index<Resource> = {
   keys: (resource) =>
     resource.kind === DATA_KIND
-      ? [...new Set(dataRecordIn(resource).uses.flatMap(({ service, image }) => [service, `image ${image}`]))]
+      ? [...new Set(dataRecordIn(resource).uses.flatMap(({ service, stack, image }) => [service, `${stack} ${image}`]))]
       : undefined,
   same: (a, b) => a.payload === b.payload,
 };
@@ -51,9 +51,9 @@ export function recordsKeptFor(tx: ReadTransaction, service: string): readonly D
   return records.sort((a, b) => compareTexts(a.volume, b.volume));
 }
 
-/** The records whose uses list the service of this name, or one with this image. It may have been removed. */
-export function recordsUsedBy(tx: ReadTransaction, service: string, image?: string): readonly DataRecord[] {
-  const keys = image === undefined ? [service] : [service, `image ${image}`];
+/** The records whose uses list the service of this name, or one of its stack with this image. It may have been removed. */
+export function recordsUsedBy(tx: ReadTransaction, service: string, stack = '', image?: string): readonly DataRecord[] {
+  const keys = image === undefined ? [service] : [service, `${stack} ${image}`];
   const records = tx.find('resource', { kind: 'or', any: keys.map((key) => by.key(USED_BY, key)) }).map(dataRecordIn);
   return records.sort((a, b) => compareTexts(a.volume, b.volume));
 }

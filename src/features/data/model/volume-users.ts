@@ -56,11 +56,11 @@ export function volumeUsers(tx: ReadTransaction): VolumeUsers {
 
 /**
  * Builds a {@link VolumeUsers} that is cheaper than a full one, and can answer only two questions: which services mount
- * this volume, and whether `stack` exists. It reads all services only if `stack` no longer mounts the volume.
+ * this volume, and whether `stack` exists.
  */
 export function usersOfVolume(tx: ReadTransaction, volume: string, stack = ''): VolumeUsers {
-  const users = new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'))), volume);
-  return stack === '' || users.hasStack(stack) ? users : volumeUsers(tx);
+  const ofStack = stack === '' ? [] : [by.stack(stack)];
+  return new VolumeUsers(tx.find('service', by.or(by.mountSource(volume), by.mountSource('{{'), ...ofStack)), volume);
 }
 
 function indexesOf(services: readonly Service[], onlyVolume: string | undefined): Indexes {

@@ -19,8 +19,11 @@ const TRAP = /\btrap\s/;
  */
 export function checkSentinelMember(tx: ReadTransaction, service: Service, old: Service | undefined): void {
   const isUnsafe = (one: Service): boolean => memberOf(one) !== undefined && runsRedis(one) && !catchesStop(tx, one);
+  const stack = stackOf(service.spec);
   const inStack = (): readonly Service[] =>
-    tx.find('service', by.all()).filter(({ id, spec }) => id !== service.id && stackOf(spec) === stackOf(service.spec));
+    tx
+      .find('service', stack === undefined ? by.all() : by.stack(stack))
+      .filter(({ id, spec }) => id !== service.id && stackOf(spec) === stack);
   // A deployment may write the two in either order.
   if (old === undefined && runsSentinel(service)) refusePair(inStack().find(isUnsafe), service);
   if (!isUnsafe(service)) return;

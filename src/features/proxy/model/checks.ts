@@ -13,7 +13,7 @@ import { basicAuthOf } from './basic-auth.js';
 import { DNS_RECORDS, orderCommand, ownCertificateFor } from './certificates.js';
 import { AUTH_LABEL, hasHostLabel, HOST_LABEL, hostsOf, HTTPS_LABEL, labelOf, routeKey, type Host } from './labels.js';
 import { enabledProxy } from './records.js';
-import { GrantedRoutes, labelledServices } from './routes.js';
+import { GrantedRoutes, servicesNamed } from './routes.js';
 
 /** The remedy for a name that another stack has. */
 const FOR_STACKS = 'choose another name, or remove it there first';
@@ -49,7 +49,10 @@ export function checkHosts(
   refuse(AUTH_LABEL, authProblem(tx, spec, old));
 
   function problemOf(hosts: readonly Host[]): string | undefined {
-    const granted = routesOfOthers(tx, id, successorOf);
+    // The index does not know the names of successors.
+    const deployed = successorOf === undefined ? [] : tx.find('service', by.stack(stackOf(spec) ?? ''));
+    const others = [...servicesNamed(tx, hosts), ...deployed].filter((other) => other.id !== id);
+    const granted = routesGrantedTo(others.map((other) => successorOf?.(other) ?? other.spec));
     const conflict = hosts.map((host) => granted.conflict(host, spec)).find(Boolean);
     if (conflict !== undefined) return `${conflict}: ${isPreviewTask(spec?.task) ? FOR_PREVIEWS : FOR_STACKS}`;
     if (enabledProxy(tx) === undefined) {
@@ -83,12 +86,9 @@ function authProblem(
   return auth.problem !== '' && auth !== basicAuthOf(tx, old) ? auth.problem : undefined;
 }
 
-function routesOfOthers(tx: ReadTransaction, ownId: string, successorOf?: SuccessorOf): GrantedRoutes {
+function routesGrantedTo(specs: readonly (ServiceSpec | undefined)[]): GrantedRoutes {
   const granted = new GrantedRoutes();
-  for (const service of successorOf === undefined ? labelledServices(tx) : tx.find('service', by.all())) {
-    const spec = successorOf?.(service) ?? service.spec;
-    if (service.id !== ownId) for (const host of hostsOf(spec)) granted.add(host, spec);
-  }
+  for (const spec of specs) for (const host of hostsOf(spec)) granted.add(host, spec);
   return granted;
 }
 

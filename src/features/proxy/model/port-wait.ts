@@ -15,7 +15,7 @@ import {
 import { listOf } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { by, type Index, type ReadTransaction } from '../../../store/index.js';
 import { CHECK_TIMEOUT_LABEL, checkOf, checkTimeoutMsOf, HOST_LABEL, hostsOf, START_TIMEOUT_MS } from './labels.js';
 import { enabledProxy } from './records.js';
 import { routeId, siteStates } from './site-states.js';
@@ -75,8 +75,13 @@ function doOthersServe(tx: ReadTransaction, task: Task): boolean {
  * because the routed port may be the sidecar's, and the sidecar joins a new task only after the old task has stopped.
  */
 function hasSidecar(tx: ReadTransaction, owner: Service): boolean {
-  return tx.find('service', by.all()).some(({ spec }) => {
-    const mode = networkModeOf(spec?.task);
-    return mode?.kind === 'sidecar' && mode.owner === nameOf(owner);
-  });
+  return tx.find('service', by.key(SIDECARS_BY_OWNER, nameOf(owner))).length > 0;
 }
+
+const SIDECARS_BY_OWNER: Index<Service> = {
+  keys: ({ spec }) => {
+    const mode = networkModeOf(spec?.task);
+    return mode?.kind === 'sidecar' ? mode.owner : undefined;
+  },
+  same: (a, b) => a.spec === b.spec,
+};

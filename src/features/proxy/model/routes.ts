@@ -61,6 +61,19 @@ export function labelledServices(tx: ReadTransaction): readonly Service[] {
   return tx.find('service', by.key(LABELLED, ''));
 }
 
+const HOSTS: Index<Service> = {
+  keys: ({ spec }) => hostsOf(spec).flatMap(({ name }) => [`is ${name}`, `in ${wildcardOf(name)}`]),
+  same: LABELLED.same,
+};
+
+/** The services that ask for the name of one of these hosts, directly or through a wildcard. */
+export function servicesNamed(tx: ReadTransaction, hosts: readonly Host[]): readonly Service[] {
+  const keys = hosts.flatMap(({ name }) =>
+    name.startsWith('*') ? `in ${name}` : [`is ${name}`, `is ${wildcardOf(name)}`],
+  );
+  return tx.find('service', { kind: 'or', any: keys.map((key) => by.key(HOSTS, key)) });
+}
+
 type RouteRequest = Host & { readonly service: Service };
 type Granted = { readonly host: Host; readonly spec: ServiceSpec | undefined };
 

@@ -103,7 +103,7 @@ export function volumesOfRemovedService(change: Change): readonly Problem[] {
       const image = mayBeRenamed ? withoutTag(imageOfSpec(next.spec?.task)) : undefined;
       const isPredecessor = (use: VolumeUse): boolean =>
         use.service === name || (use.stack === change.stack && use.image === image);
-      const earlier = recordsUsedBy(change.tx, name, image).filter(({ uses }) =>
+      const earlier = recordsUsedBy(change.tx, name, change.stack, image).filter(({ uses }) =>
         uses.some((use) => isPredecessor(use) && use.target === cleanPath(target)),
       );
       // A takeover mounts Compose's anonymous volumes, and names what it leaves for them with a better remedy.
