@@ -12,17 +12,22 @@ export function processesWithArgument(argument: string): readonly number[] {
 
 /** The processor time of these processes and of all their descendants, also of those that have ended. */
 export function processorMs(pids: readonly number[]): number {
-  // After the name come the state and ten other fields, and then the own times and those of ended children.
-  const ticks = withDescendants(pids).flatMap((pid) =>
-    textOf(`/proc/${pid}/stat`).replace(/.*\) /, '').split(' ').slice(11, 15),
-  );
-  return TICK_MS * ticks.reduce((sum, each) => sum + Number(each), 0);
+  return statMs(withDescendants(pids), 11, 15);
+}
+
+export function ownProcessorMs(pids: readonly number[]): number {
+  return statMs(pids, 11, 13);
 }
 
 /** The processor time of all programs that this process has started and that have ended. */
 export function endedChildrenMs(): number {
-  const [user, system] = textOf('/proc/self/stat').replace(/.*\) /, '').split(' ').slice(13, 15);
-  return TICK_MS * (Number(user) + Number(system));
+  return statMs([process.pid], 13, 15);
+}
+
+/** After the name come the state and ten other fields, and then the own times and those of ended children. */
+function statMs(pids: readonly number[], from: number, to: number): number {
+  const ticks = pids.flatMap((pid) => textOf(`/proc/${pid}/stat`).replace(/.*\) /, '').split(' ').slice(from, to));
+  return TICK_MS * ticks.reduce((sum, each) => sum + Number(each), 0);
 }
 
 /** A field of a file in /proc; 0 if the process has ended. */

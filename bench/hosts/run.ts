@@ -1,12 +1,13 @@
 /** run ours|stock: starts a global service in a swarm of many hosts, and sends each row to its parent. */
 import { cpus } from 'node:os';
 
+import { withDescendants } from '../../src/platform/system/descendants.js';
 import { words } from '../../test/support/engines/docker-cli.js';
 import { stopOnSignals } from '../harness/child.js';
 import { createService, untilRunning, withClusters, type Cluster } from '../comparison/clusters.js';
 import { secondsFor } from '../comparison/rounds.js';
 import { pause, type ManagerKind } from '../managers/manager.js';
-import { textOf } from '../harness/processes.js';
+import { ownProcessorMs, processorMs, textOf } from '../harness/processes.js';
 import { figure } from '../harness/table.js';
 
 const HOSTS = Number(process.env['BENCH_HOSTS'] ?? 24);
@@ -23,13 +24,15 @@ await withClusters([kind], ([cluster]) => measure(cluster as Cluster), HOSTS);
 async function measure(cluster: Cluster): Promise<never> {
   await cluster.docker.ok(words('network create --driver overlay blue'));
   await sampleLoad(cluster, 'before');
-  const beforeMs = busyMs();
+  const [beforeMs, before] = [busyMs(), partsOf(cluster)];
   const seconds = await secondsFor(async () => {
     await createService(cluster, 'web', '--mode global --network blue --publish 8080:80');
     await untilRunning(cluster, 'web', HOSTS, POLL_MS);
   });
   await report('all tasks run after', seconds, 's');
-  await report('processor time until then', (busyMs() - beforeMs) / 1_000, 's');
+  const [afterMs, after] = [busyMs(), partsOf(cluster)];
+  await report('processor time until then', (afterMs - beforeMs) / 1_000, 's');
+  for (const [part, ms] of after) await report(`of each host's ${part}`, (ms - (before.get(part) ?? 0)) / HOSTS, 'ms');
   await sampleLoad(cluster, `${CALM_MS / 1_000} s later`);
   // The lab kills what is left. That is much faster than stopping each host.
   return process.exit();
@@ -47,6 +50,18 @@ async function sampleLoad(cluster: Cluster, when: string): Promise<void> {
 /** Of the whole machine, because most of the work is done by programs that soon end. */
 function busyMs(): number {
   return cpus().reduce((sum, { times: { user, nice, sys, irq } }) => sum + user + nice + sys + irq, 0);
+}
+
+/** The processor time of the parts of all hosts. containerd's shims leave their engine, and are not counted. */
+function partsOf({ hosts }: Cluster): ReadonlyMap<string, number> {
+  const daemons = hosts.flatMap(({ pids }) => pids.slice(1));
+  const networks = withDescendants(daemons).filter((pid) => textOf(`/proc/${pid}/comm`) === 'swarmd-network');
+  return new Map([
+    ['engine', processorMs(hosts.flatMap(({ pids }) => pids.slice(0, 1)))],
+    ['swarmd', processorMs(daemons) - processorMs(networks)],
+    ['network process', ownProcessorMs(networks)],
+    ['ip, nft and shells', processorMs(networks) - ownProcessorMs(networks)],
+  ]);
 }
 
 function packetsOf({ hosts }: Cluster): number {
