@@ -21,8 +21,8 @@ import { rowOf, type Described } from './rows-of.js';
 const FIRST_RETRY_MS = 500;
 const LAST_RETRY_MS = 2_000;
 
-/** About 30 ms of work. */
-const CHANGES_PER_MESSAGE_MAX = 5_000;
+/** About 20 ms of work. */
+const CHANGES_PER_MESSAGE_MAX = 2_000;
 
 interface Objects {
   readonly node: readonly Node[];

@@ -50,10 +50,15 @@ export function replicasWithoutNode(
   const all = nodes();
   const nodesById = new Map(all.map((node) => [node.id, node]));
   const lacking = lackingNode(service, all);
+  const wasOnAwayNode = ({ nodeId }: Task): boolean => unavailable(nodesById.get(nodeId)) !== undefined;
+  if (lacking === undefined && pinOf(service.spec?.task) === '' && !tasks.some(wasOnAwayNode)) return waiting;
   for (const replica of replicasOf(service, tasks)) {
-    const isPending = replica.live.length > 0 && replica.live.every(hasNoNode);
+    const { key, tasks: own, live, running, ends } = replica;
+    const isPending = live.length > 0 && live.every(hasNoNode);
     const awaited = isPending ? awaitedNode(service, replica, nodesById, lacking) : undefined;
-    if (awaited !== undefined) waiting.set(replica.key, { ...replica, ...awaited });
+    // Spreading two objects takes ten times as long.
+    if (awaited)
+      waiting.set(key, { key, tasks: own, live, running, ends, awaited: awaited.awaited, node: awaited.node });
   }
   return waiting;
 }

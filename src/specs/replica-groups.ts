@@ -28,12 +28,17 @@ export function groupReplicas<T>(tasks: readonly T[], read: TaskReader<T>): read
     const live = own.every(read.isLive) ? own : own.filter(read.isLive);
     groups.push({ key: read.keyOf(own[0] as T), tasks: own, live, running: live.find(read.isRunning) });
   };
-  const slots = Map.groupBy(tasks, read.slotOf);
-  for (const slot of Float64Array.from(slots.keys()).sort()) {
-    const inSlot = slots.get(slot) ?? [];
+  // An object lists such keys in order, and is much faster than a map.
+  const slots: Record<number, T[]> = {};
+  for (const task of tasks) {
+    const slot = read.slotOf(task);
+    if (slots[slot] === undefined) slots[slot] = [task];
+    else slots[slot].push(task);
+  }
+  for (const inSlot of Object.values(slots)) {
     if (inSlot.length > 1) inSlot.sort((a, b) => read.createdMs(b) - read.createdMs(a));
     // Only slot 0 can have several replicas.
-    if (slot === 0) Map.groupBy(inSlot, read.keyOf).forEach(add);
+    if (inSlot === slots[0]) Map.groupBy(inSlot, read.keyOf).forEach(add);
     else add(inSlot);
   }
   return groups;

@@ -37,6 +37,8 @@ export const THRESHOLDS = {
 /** The replicas of so many tasks are worth keeping. */
 const LONG_LIST = 256;
 
+const NO_TASKS: readonly Task[] = [];
+
 /** How one replica of a service is doing. */
 export interface Replica extends ReplicaGroup<Task> {
   /** The tasks that ended without being stopped or removed. */
@@ -66,7 +68,7 @@ function grouped(tasks: readonly Task[], isReplicatedJob: boolean): readonly Rep
     tasks: own,
     live,
     running,
-    ends: own.filter(hasEndedItself),
+    ends: live === own ? NO_TASKS : own.filter(hasEndedItself),
   }));
 }
 

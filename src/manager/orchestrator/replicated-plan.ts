@@ -23,9 +23,10 @@ export interface ReplicatedPlan {
 /** Compares a service's tasks with the number of replicas. Creates at most `createdMax` tasks. */
 export function planReplicated(scaled: ScaledService, history: RestartHistory, createdMax: number): ReplicatedPlan {
   const { service, tasks } = scaled;
-  const live = new Map<bigint, Slot>();
-  const dead = new Map<bigint, Slot>();
-  const slots = groupTasks(tasks, (task) => task.slot);
+  // Maps are much slower with bigints.
+  const live = new Map<number, Slot>();
+  const dead = new Map<number, Slot>();
+  const slots = groupTasks(tasks, (task) => Number(task.slot));
   for (const [number, slot] of slots) {
     const updatable = updatableTasks(slot, service, history);
     if (updatable === undefined) dead.set(number, slot);
@@ -41,10 +42,10 @@ export function planReplicated(scaled: ScaledService, history: RestartHistory, c
   for (const number of create) dead.delete(number);
   return {
     keep: ordered.slice(0, wanted),
-    create,
+    create: create.map(BigInt),
     stopping: earlier.filter((task) => task.desiredState === TaskState.SHUTDOWN && isOnNode(task)),
     incomplete: missing > create.length,
-    remove: ordered.slice(wanted).map((slot) => slots.get(slot[0].slot) ?? slot),
+    remove: ordered.slice(wanted).map((slot) => slots.get(Number(slot[0].slot)) ?? slot),
     discard: [...dead.values()].flat(),
   };
 }
@@ -54,8 +55,8 @@ function isResumable({ wasHalted, desiredState }: Task): boolean {
 }
 
 // Slots are numbered from 1; gaps are filled first. Stopped replicas keep their numbers, which may name their volumes.
-function freeNumbers(used: ReadonlyMap<bigint, Slot>, halted: readonly bigint[], count: number): readonly bigint[] {
-  const free = new Set(halted.toSorted((a, b) => Number(a - b)).slice(0, Math.max(0, count)));
-  for (let number = 1n; free.size < count; number++) if (!used.has(number)) free.add(number);
+function freeNumbers(used: ReadonlyMap<number, Slot>, halted: readonly number[], count: number): readonly number[] {
+  const free = new Set(halted.toSorted((a, b) => a - b).slice(0, Math.max(0, count)));
+  for (let number = 1; free.size < count; number++) if (!used.has(number)) free.add(number);
   return [...free];
 }

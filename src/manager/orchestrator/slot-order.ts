@@ -26,6 +26,7 @@ export interface ScaledService {
 
 interface Replica {
   readonly slot: Slot;
+  readonly number: number;
   readonly nodeId: string;
   readonly condition: number;
   /** Its earlier tasks that ran the same program, and ended by themselves. */
@@ -48,9 +49,7 @@ export function inOrderOfKeeping(slots: Iterable<Slot>, scaled: ScaledService): 
   const { service, tasks, nodeOf, nowMs } = scaled;
   const ended = Map.groupBy(tasks.filter(hasEndedItself), (task) => task.slot);
   const first = scaled.firstNode?.();
-  const replicas = [...slots]
-    .map((slot) => replicaOf(slot, ended.get(slot[0].slot) ?? [], nowMs))
-    .map((replica) => ({ ...replica, hasFirstCopy: replica.nodeId === first?.nodeId }));
+  const replicas = [...slots].map((slot) => replicaOf(slot, ended.get(slot[0].slot) ?? [], first, nowMs));
   if (hasVolumeForEachSlot(service)) return replicas.sort(byNumber).map(({ slot }) => slot);
   const preferences = spreadsOf(service.spec?.task).map(
     (spread): Level =>
@@ -63,10 +62,17 @@ export function inOrderOfKeeping(slots: Iterable<Slot>, scaled: ScaledService): 
   return kept.map(({ slot }) => slot);
 }
 
-function replicaOf(slot: Slot, ended: readonly Task[], nowMs: number): Omit<Replica, 'hasFirstCopy'> {
+function replicaOf(slot: Slot, ended: readonly Task[], first: FirstNode | undefined, nowMs: number): Replica {
   const task = slot.find(isUp) ?? slot[0];
   const ends = ended.filter(({ spec }) => sameProgram(spec, task.spec));
-  return { slot, nodeId: task.nodeId, condition: conditionOf(slot, task, ends, nowMs), ends: ends.length };
+  return {
+    slot,
+    number: Number(task.slot),
+    nodeId: task.nodeId,
+    condition: conditionOf(slot, task, ends, nowMs),
+    ends: ends.length,
+    hasFirstCopy: task.nodeId === first?.nodeId,
+  };
 }
 
 function conditionOf(slot: Slot, task: Task, ends: readonly Task[], nowMs: number): number {
@@ -100,7 +106,7 @@ function inTurns(replicas: readonly Replica[], levels: readonly Level[]): readon
 }
 
 function byNumber(left: Replica, right: Replica): number {
-  return Number(left.slot[0].slot - right.slot[0].slot);
+  return left.number - right.number;
 }
 
 /** Whether the task still has the volume of its image's `VOLUME` that the service kept while it had one replica. */

@@ -26,6 +26,7 @@ export function groupTasks<K>(tasks: readonly Task[], keyOf: (task: Task) => K):
  * always ends with every replica running. Undefined: the slot is dead.
  */
 export function updatableTasks(slot: Slot, service: Service, history: RestartHistory): Slot | undefined {
+  if (slot.every(isRunnable)) return slot;
   const [first, ...others] = slot.filter(isRunnable);
   if (first !== undefined) return [first, ...others];
   if (service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED) return undefined;

@@ -113,6 +113,7 @@ export class PlacementTrial {
     for (const task of tasks) {
       wanted.add(task.id);
       this.#state.updateTask(task, this.#nowMs);
+      if (pace.isDue()) await pace.rest();
     }
     const placed = new Map<string, TrialPlacement>();
     const context = { nowMs: this.#nowMs, random: this.#random, service: anyService };

@@ -15,7 +15,7 @@ import {
   type StackServicesResponse,
   type StoreSnapshot,
 } from '../../../api/index.js';
-import { Code, invalid, Pace, SwarmError, type Component } from '../../../base/index.js';
+import { Code, invalid, LONG_STEP, Pace, SwarmError, type Component } from '../../../base/index.js';
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { checkLossesNamed, lossIds } from '../../../specs/losses.js';
@@ -143,7 +143,9 @@ export class DeploymentServer implements Component {
     }
     const rehearse: Rehearse = (swarm, successorOf) => this.#deps.rehearse(swarm, successorOf, signal);
     const swarm = store.save();
-    const plan = await planStack(swarm, desired, { rehearse, permitsOf, pace: new Pace(clock, signal) });
+    const pace = new Pace(clock, signal);
+    const plan = await planStack(swarm, desired, { rehearse, permitsOf, pace });
+    if (pace.isDue(LONG_STEP)) await pace.rest();
     return { ...plan, basis: basisOf(desired.stack, swarm) };
   }
 

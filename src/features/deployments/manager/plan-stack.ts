@@ -22,7 +22,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { DATA_KIND, dataRecordIn, dataResource } from '../../data/model/index.js';
 import { outageWarnings } from '../../proxy/model/site-states.js';
 import { changeFrom, forecastsOf } from './checks/change.js';
-import { checkChange, verdictOf, type CheckResult } from './checks/checks.js';
+import { checkInSteps, verdictOf, type CheckResult } from './checks/checks.js';
 import { withDataNotices } from './data-notices.js';
 import type { PermitsOf, Rehearsal, Rehearse, Writer } from './deps.js';
 import { foreseeGroups, withGroupMoves } from './group-moves.js';
@@ -66,17 +66,20 @@ export async function planStack(
     if (pace.isDue(LONG_STEP)) await pace.rest();
   }
   const placedLate = await rehearsal.placeWaiting();
+  if (pace.isDue(LONG_STEP)) await pace.rest();
+  const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
+  const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
+  const change = store.view((tx) => changeFrom(swarm, tx, { kind: 'deployment', stack, written }));
+  const forecasts = forecastsOf(new Map(planned), placedLate);
+  const results: CheckResult[] = [];
+  for (const some of checkInSteps({ ...change, nowMs: context.clock.nowMs(), forecasts })) {
+    results.push(...some);
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+  }
   return store.view((tx) => {
     const kept = undeclared(tx, stack, items).map((name) =>
       create(PlannedStepSchema, { name, action: KEEP, reason: leftWaiting(name, swarm, steps) }),
     );
-    const planned = steps.flatMap(({ name, plan }) => (plan === undefined ? [] : [[name, plan.slots] as const]));
-    const written = new Set(items.filter(({ object }) => object.case === 'service').map(itemName));
-    const results = checkChange({
-      ...changeFrom(swarm, tx, { kind: 'deployment', stack, written }),
-      nowMs: context.clock.nowMs(),
-      forecasts: forecastsOf(new Map(planned), placedLate),
-    });
     const byStep = Map.groupBy(results, ({ service }) => stepFor(service, steps));
     const judged = steps.map((step) => withResults(withFinalGroup(tx, step), byStep.get(step) ?? []));
     return create(StackPlanSchema, {

@@ -13,7 +13,7 @@ import {
   type PlanServiceResponse,
   type Service,
 } from '../../../api/index.js';
-import { Code, invalid, Pace, SwarmError } from '../../../base/index.js';
+import { Code, invalid, LONG_STEP, Pace, SwarmError } from '../../../base/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import type { ExplainDeps, DesiredService } from './deps.js';
@@ -53,15 +53,21 @@ export class ExplainServer {
   async plan(desired: DesiredService, signal: AbortSignal, trial?: Trial): Promise<PlanServiceResponse> {
     const { store, scheduler, clock, review, warningsOf } = this.#deps;
     const storeVersion = store.version;
+    const pace = new Pace(clock, signal);
     const change = store.view((tx) => review(tx, desired));
     const draft = store.view((tx) => draftPlan({ tx, ...change, nowMs: clock.nowMs() }));
-    const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), new Pace(clock, signal));
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+    const plan = await completePlan(draft, trial ?? (await scheduler.trial(signal)), pace);
     const warnings = [...warningsOf(change.after.spec)];
-    return store.view((tx) => {
-      const networkNames = networkNamesOf(tx, [change.before, change.after]);
-      const message = { ...planMessage(tx, plan, storeVersion), warnings, networkNames };
-      return withStartOrder(tx, change.after, withTurns(tx, change.after, message));
-    });
+    const message = store.view((tx) => ({
+      ...planMessage(tx, plan, storeVersion),
+      warnings,
+      networkNames: networkNamesOf(tx, [change.before, change.after]),
+    }));
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+    const ordered = store.view((tx) => withStartOrder(tx, change.after, withTurns(tx, change.after, message)));
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+    return ordered;
   }
 
   /** Where the new tasks would go. Empty if the checks of the change need not know that. */
@@ -83,11 +89,14 @@ export class ExplainServer {
   }
 
   async #check(desired: DesiredService, signal: AbortSignal, known?: PlanServiceResponse) {
-    const { store, review, check } = this.#deps;
+    const { store, clock, review, check } = this.#deps;
     const { before, after } = store.view((tx) => review(tx, desired));
     const slots = known?.slots ?? (await this.forecast(desired, signal));
     const request = { before, after, requested: desired.spec, rollback: desired.rollback, slots };
-    return store.view((tx) => check(tx, request));
+    const pace = new Pace(clock, signal);
+    const verdict = store.view((tx) => check(tx, request));
+    if (pace.isDue(LONG_STEP)) await pace.rest();
+    return verdict;
   }
 
   /** Compares in constant time, so that the duration reveals only the length of the data. */

@@ -183,9 +183,9 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
   if (!isDown && nowMs - sinceMs < LACK_MS) return undefined;
   const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
   if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
-  const tasks = latestFirst(idle.flatMap(tasksThatExplain));
+  const tasks = idle.flatMap(tasksThatExplain);
   const hasReason = (task: Task): boolean => (isRunnable(task) || hasCurrentSpec(task, facts)) && hasTaskReason(task);
-  const task = tasks.find(hasReason) ?? tasks.find(isRunnable) ?? tasks[0];
+  const task = latestOf(tasks, hasReason) ?? latestOf(tasks, isRunnable) ?? latestOf(tasks, () => true);
   const name = nameOf(service);
   const causeId = lostNodeCauseId(facts, idle);
   const cause = {
@@ -468,6 +468,12 @@ function hasCurrentSpec(task: Task, { tx, service, replicas, check }: ServiceFac
   return currentTasks(replicas.get(replicaKey(service, task))?.tasks ?? []).some(({ spec }) =>
     sameProgram(spec, task.spec),
   );
+}
+
+function latestOf(tasks: readonly Task[], matches: (task: Task) => boolean): Task | undefined {
+  let [latest, latestMs] = [undefined as Task | undefined, -Infinity];
+  for (const task of tasks) if (statusMs(task) > latestMs && matches(task)) [latest, latestMs] = [task, statusMs(task)];
+  return latest;
 }
 
 function latestFirst(tasks: readonly Task[]): readonly Task[] {

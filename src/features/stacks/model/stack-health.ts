@@ -48,17 +48,16 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   const mode = service.spec?.mode;
   const all = tx.find('task', by.service(service.id));
   const tasks = all.filter(isRunnable);
-  // Such as a migration that ends well and is not restarted.
-  const done = all.filter((task) => isComplete(task) && taskDigest(task.spec) === taskDigest(service.spec?.task));
-  const filled = new Set([...tasks, ...done].map(({ slot }) => slot));
-  if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
   // A lost node is not the fault of a version that has run.
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
   const running = tasks.filter(isRunning);
   const waiting = [...replicasWithoutNode(service, all, () => tx.find('node', by.all())).values()];
   const excused = waiting.filter((replica) => running.length > 0 || hasRunBefore(service, replica, nowMs));
-  const waitingForLostNode = new Set(excused.flatMap(({ live }) => live));
-  if (tasks.some((task) => !isRunning(task) && !waitingForLostNode.has(task))) return -1;
+  if (running.length + excused.reduce((sum, { live }) => sum + live.length, 0) < tasks.length) return -1;
+  // Such as a migration that ends well and is not restarted.
+  const done = all.filter((task) => isComplete(task) && taskDigest(task.spec) === taskDigest(service.spec?.task));
+  const filled = new Set([...tasks, ...done].map(({ slot }) => Number(slot)));
+  if (mode?.case === 'replicated' && filled.size < Number(mode.value.replicas)) return -1;
   return running.reduce((least, task) => Math.min(least, lifeMs(task, nowMs)), Infinity);
 }
 

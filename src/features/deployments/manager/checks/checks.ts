@@ -53,14 +53,19 @@ export interface CheckResult extends Problem {
 
 /** Runs all checks, and says of each problem whether it refuses the change. */
 export function checkChange(change: Change): readonly CheckResult[] {
-  return (Object.entries(CHECKS) as [CheckName, Check][]).flatMap(([check, { find, refuses }]) =>
-    find(change).map((problem) => ({
+  return [...checkInSteps(change)].flat();
+}
+
+/** The same, one check at a time. */
+export function* checkInSteps(change: Change): Generator<readonly CheckResult[]> {
+  for (const [check, { find, refuses }] of Object.entries(CHECKS) as [CheckName, Check][]) {
+    yield find(change).map((problem) => ({
       ...problem,
       ...(problem.loss && { loss: identified(change, problem.service, problem.loss) }),
       check,
       refuses: problem.isCertain === true && refuses.includes(change.kind),
-    })),
-  );
+    }));
+  }
 }
 
 /** Runs only the checks that find losses. */
