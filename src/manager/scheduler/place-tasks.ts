@@ -53,6 +53,9 @@ const CHUNK = 250;
 /** Effort to decide about a task and write the result. One unit is the check of one node. */
 const EFFORT_PER_TASK = 100;
 
+/** Effort to build the filters of a group that then finds no node. */
+const EFFORT_PER_REFUSAL = 1_000;
+
 const CHOSEN = 'scheduler assigned task to node';
 const CONFIRMED = 'scheduler confirmed task can run on preassigned node';
 
@@ -157,7 +160,8 @@ function* placeGroup(
     };
     if (!placement.place(take)) {
       const error = state.inPlaceOf([task], () => noSuitableNode(pipeline, nodes));
-      yield { decisions, effort: placement.takeLooks() + nodes.length + decisions.length * EFFORT_PER_TASK };
+      const effort = EFFORT_PER_REFUSAL + placement.takeLooks() + nodes.length + decisions.length * EFFORT_PER_TASK;
+      yield { decisions, effort };
       const hasExceptions = state.hasStandbys || nodes.some(({ isFull }) => isFull) || mayOutlastDrain(state, task);
       if (error === told && !hasExceptions) return;
       let hasAsked = false;

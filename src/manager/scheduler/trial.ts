@@ -1,4 +1,4 @@
-import { create, serviceNameOf, ServiceSchema, type Service, type Task } from '../../api/index.js';
+import { create, nodeMatches, serviceNameOf, ServiceSchema, type Service, type Task } from '../../api/index.js';
 import type { Pace, Random } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { ClusterState } from './cluster-state.js';
@@ -58,6 +58,7 @@ export function obstacleOn(state: ClusterState, nodeId: string, task: Task, mayS
  */
 export class PlacementTrial {
   readonly #state = new ClusterState();
+  readonly #isMetByPlacement = new Map<object, boolean>();
   readonly #random: Random;
   readonly #nowMs: number;
 
@@ -121,6 +122,8 @@ export class PlacementTrial {
     for (const chunk of placeTasks(this.#state, context)) {
       for (const decision of chunk.decisions) {
         if (decision.kind === 'assign') this.#state.confirm(decision.task.id);
+        // Nodes do not change in a trial. Otherwise each removal would have this task checked against all of them again.
+        if (decision.kind === 'refuse' && !this.#meetsConstraints(decision.task)) this.#state.drop(decision.task.id);
         if (!wanted.has(decision.task.id)) continue;
         const nodeId = decision.kind === 'assign' ? decision.nodeId : undefined;
         const error = decision.kind === 'refuse' ? decision.error : '';
@@ -132,6 +135,18 @@ export class PlacementTrial {
       await pace.rest();
     }
     return tasks.map((task) => placed.get(task.id) ?? { task, nodeId: undefined, error: 'its node is not known' });
+  }
+
+  /** Whether any node meets the task's constraints. */
+  #meetsConstraints(task: Task): boolean {
+    const key = task.adoptedPlacement ?? task.spec ?? task;
+    let isMet = this.#isMetByPlacement.get(key);
+    if (isMet === undefined) {
+      const { constraints } = this.#state.pipeline(task).required;
+      isMet = this.#state.nodes.some(({ node }) => nodeMatches(constraints, node));
+      this.#isMetByPlacement.set(key, isMet);
+    }
+    return isMet;
   }
 
   /** Returns a function that checks whether a node would accept one more such task now. */

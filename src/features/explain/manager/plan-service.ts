@@ -9,7 +9,7 @@ import {
   type Service,
   type Task,
 } from '../../../api/index.js';
-import type { Pace } from '../../../base/index.js';
+import { LONG_STEP, type Pace } from '../../../base/index.js';
 import { standingBy } from '../../../manager/orchestrator/standby.js';
 import { isUp } from '../../../manager/orchestrator/task.js';
 import { isSpread } from '../../../specs/update-order.js';
@@ -134,7 +134,7 @@ export async function completePlan(draft: PlanDraft, trial: Trial, pace: Pace): 
       if (start !== undefined && start.nodeId === undefined && refusals.length === 0)
         refusals = trial.verdicts(start.task);
     }
-    if (pace.isDue(wave.length)) await pace.rest();
+    if (pace.isDue(LONG_STEP)) await pace.rest();
   }
   return { changes: draft.changes, slots, kept, unlisted, order, refusals };
 }
