@@ -115,3 +115,9 @@ it('does no quadratic work for the lists of a spec', async () => {
     /^swarmctl (service (inspect|plan)|cluster doctor)|^docker \w+ \/(services\/:id|networks\/prune)/.test(name),
   );
 });
+
+it('does no quadratic work for the services of one stack', async () => {
+  await expectNothingQuadratic(LOADS['services in one stack'], ONCE_PER_PASS, ({ name }) =>
+    /deployment|stack$|^swarmctl stack/.test(name),
+  );
+});

@@ -36,7 +36,8 @@ export function addStopCommands(noun: Noun): void {
         const named = names.map((name) => serviceIn(services, stack, name).id);
         const { serviceIds, notes } = await sendVerb(session, verb, { stack, serviceIds: named });
         for (const note of notes) await session.report.note(`note: ${oneLine(note)}`);
-        const chosen = services.filter(({ id }) => serviceIds.includes(id));
+        const chosenIds = new Set(serviceIds);
+        const chosen = services.filter(({ id }) => chosenIds.has(id));
         if (serviceIds.length === 0)
           await session.report.result(`stack ${stack} has only jobs, so there is nothing to ${verb}`);
         else if (flags.detach !== true) {

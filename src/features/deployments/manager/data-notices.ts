@@ -49,9 +49,10 @@ export function withDataNotices(
   steps: readonly PlannedStep[],
 ): readonly PlannedStep[] {
   if (tx.count('node') < 2) return steps;
+  const oldById = new Map(before.map((service) => [service.id, service]));
   const planned = steps.flatMap((step) => {
     const [next] = step.plan === undefined ? [] : tx.find('service', by.name(step.name));
-    return next === undefined ? [] : { step, next, old: before.find(({ id }) => id === next.id) };
+    return next === undefined ? [] : { step, next, old: oldById.get(next.id) };
   });
   const notices = new Map(planned.map((one) => [one.step, replicaNotices(one)]));
   if (planned[0] !== undefined) notices.get(planned[0].step)?.push(...standbyNotices(tx, stack, planned));

@@ -58,11 +58,13 @@ export async function planStack(
   const items = store.view((tx) => itemsToWrite(tx, stack, declared));
   foreseeGroups(rehearsal, items);
   const steps: PlannedStep[] = [];
+  let lacksDependency = false;
   for (const item of items) {
     // If a network, secret or config was refused, skip the services: they would be refused only because it is missing.
-    const isRefusedDependency = ({ kind, action }: PlannedStep): boolean => kind !== SERVICE && action === REFUSE;
-    if (item.object.case === 'service' && steps.some(isRefusedDependency)) break;
-    steps.push(await planItem(item, rehearsal, writerIn));
+    if (item.object.case === 'service' && lacksDependency) break;
+    const step = await planItem(item, rehearsal, writerIn);
+    steps.push(step);
+    lacksDependency ||= step.kind !== SERVICE && step.action === REFUSE;
     if (pace.isDue(LONG_STEP)) await pace.rest();
   }
   const placedLate = await rehearsal.placeWaiting();

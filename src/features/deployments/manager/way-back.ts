@@ -7,7 +7,7 @@ import {
   deploymentsOf,
   recoveryMs,
   revisionsOf,
-  servicesIn,
+  serviceIn,
   taskDigest,
   wayBackCommand,
   type StackRevision,
@@ -31,7 +31,7 @@ export function wayBackOf(tx: ReadTransaction, service: Service, nowMs: number):
   );
   const target = revisionsOf(tx, stack).find(({ number }) => number === deployment?.wayBack);
   if (deployment === undefined || target === undefined) return serviceRollback;
-  const earlier = servicesIn(target).find((each) => nameOf(each) === nameOf(service));
+  const earlier = serviceIn(target, nameOf(service));
   if (earlier === undefined || sameProgram(earlier.spec?.task, service.spec?.task)) return serviceRollback;
   if (restoresFailedVersion(tx, target, service, nowMs)) return serviceRollback;
   const isServiceRollbackEnough =
@@ -61,7 +61,7 @@ export function restoresFailedVersion(
   service: Service,
   nowMs: number,
 ): boolean {
-  const spec = servicesIn(target).find((each) => nameOf(each) === nameOf(service))?.spec;
+  const spec = serviceIn(target, nameOf(service))?.spec;
   if (spec === undefined || sameProgram(spec.task, service.spec?.task)) return false;
   return hasVersionFailed(tx, { ...service, spec }, nowMs);
 }
@@ -71,9 +71,9 @@ function hasVersionFailed(tx: ReadTransaction, version: Service, nowMs: number):
   const hasCrashedTasks = recoveryMs(tx, version, nowMs) !== undefined;
   const stack = stackOf(version.spec);
   if (stack === undefined) return hasCrashedTasks;
-  const isVersion = (one: Service): boolean =>
-    nameOf(one) === nameOf(version) && taskDigest(one.spec?.task) === taskDigest(version.spec?.task);
-  const newest = revisionsOf(tx, stack).findLast((revision) => servicesIn(revision).some(isVersion));
+  const isVersion = (one: Service | undefined): boolean =>
+    one !== undefined && (one.spec === version.spec || taskDigest(one.spec?.task) === taskDigest(version.spec?.task));
+  const newest = revisionsOf(tx, stack).findLast((revision) => isVersion(serviceIn(revision, nameOf(version))));
   return newest?.hasRun !== true && (hasCrashedTasks || isCrashing(latestOf(tx, stack), version));
 }
 

@@ -10,7 +10,7 @@ import {
   type RequestTally,
   type Service,
 } from '../../../api/index.js';
-import { counted, MINUTE_MS } from '../../../base/index.js';
+import { cached, counted, MINUTE_MS } from '../../../base/index.js';
 import { taskDigest } from './stack-health.js';
 
 /** With fewer requests, even a version that fails every third one may have shown no error. */
@@ -25,6 +25,26 @@ export function releasedServices(deployment: Pick<Deployment, 'services'> | unde
   return deployment?.services.filter((entry): entry is ReleasedService => entry.release !== undefined) ?? [];
 }
 
+/** The release of this service, and those that have it as a worker. */
+export function releasesAbout(deployment: Deployment | undefined, serviceId: string): readonly ReleasedService[] {
+  return (
+    (deployment &&
+      releasesByService(deployment.services)
+        .get(serviceId)
+        ?.map(({ entry }) => entry)) ??
+    []
+  );
+}
+
+const releasesByService = cached((services: DeployedService[]) =>
+  Map.groupBy(
+    releasedServices({ services }).flatMap((entry) =>
+      [entry.serviceId, ...entry.release.workerIds].map((id) => ({ id, entry })),
+    ),
+    ({ id }) => id,
+  ),
+);
+
 /** The deployment whose releases are in force. Later changes of single services, such as scaling, do not end them. */
 export function releasingDeployment(history: readonly Deployment[]): Deployment | undefined {
   return history.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
@@ -32,7 +52,7 @@ export function releasingDeployment(history: readonly Deployment[]): Deployment 
 
 /** The release that judges the version which the service runs now, or that has failed with it. */
 export function releaseOfVersion(deployment: Deployment | undefined, service: Service): Release | undefined {
-  const release = deployment?.services.find(({ serviceId }) => serviceId === service.id)?.release;
+  const release = releasesAbout(deployment, service.id).find(({ serviceId }) => serviceId === service.id)?.release;
   const isInForce = release?.step !== Release_Step.OVER && release?.taskDigest === taskDigest(service.spec?.task);
   return isInForce ? release : undefined;
 }

@@ -1,6 +1,13 @@
 import { inflateRawSync } from 'node:zlib';
 
-import { fromBinary, NAMESPACE_LABEL, StoreSnapshotSchema, type Resource, type Service } from '../../../api/index.js';
+import {
+  fromBinary,
+  nameOf,
+  NAMESPACE_LABEL,
+  StoreSnapshotSchema,
+  type Resource,
+  type Service,
+} from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { STACK_FROM_LABEL, STACK_NUMBER_LABEL, STACK_STATE_LABEL, STACK_UNPROVEN_LABEL } from './labels.js';
@@ -63,6 +70,12 @@ const unpackedOnce = cached(unpacked);
 /** The services of a revision, by name. Each has only its spec, its version and the status of its update. */
 export function servicesIn({ resource }: Pick<StackRevision, 'resource'>): readonly Service[] {
   return unpackedOnce(resource.payload?.value ?? new Uint8Array());
+}
+
+const byName = cached((services: readonly Service[]) => new Map(services.map((one) => [nameOf(one), one])));
+
+export function serviceIn(revision: Pick<StackRevision, 'resource'>, name: string): Service | undefined {
+  return byName(servicesIn(revision)).get(name);
 }
 
 /** The services in all revisions of all stacks. */

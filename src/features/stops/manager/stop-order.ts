@@ -58,10 +58,11 @@ function isQueued(service: Service): boolean {
 function takeTurns(tx: ReadTransaction, stack: readonly Service[], nowMs: number): readonly Service[] {
   const dependencies = dependenciesIn(stack);
   const check = new DirtyCheck();
-  const ending = stack.filter((service) => hasStopPhase(service) && !hasHalted(tx, service));
+  const ending = new Set(stack.filter((service) => hasStopPhase(service) && !hasHalted(tx, service)));
+  const needed = new Set([...ending].flatMap(dependencies));
   return stack.filter(isQueued).flatMap((service): readonly Service[] => {
     if (!isHalted(service)) {
-      if (ending.some((other) => dependencies(other).includes(service))) return [];
+      if (needed.has(service)) return [];
       return [{ ...service, stopPhase: isStopped(service) ? StopPhase.STOPPED : StopPhase.START_QUEUED }];
     }
     const isComing = (other: Service): boolean => {
@@ -71,7 +72,7 @@ function takeTurns(tx: ReadTransaction, stack: readonly Service[], nowMs: number
     };
     // A cron job cannot name its dependencies, so it comes last.
     const awaited = (isCronJob(service) ? stack : dependencies(service)).filter((other) => !isCronJob(other));
-    if (ending.includes(service) || awaited.some(isComing)) return [];
+    if (ending.has(service) || awaited.some(isComing)) return [];
     return [{ ...service, stopPhase: undefined, resumedAt: timestampFromMs(nowMs) }];
   });
 }

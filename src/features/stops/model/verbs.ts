@@ -29,6 +29,7 @@ export function selectServices(verb: Verb, stack: readonly Service[], named: rea
   const chosen = new Set(named.length === 0 ? eligible : named);
   for (const service of chosen) {
     const needed = verb === 'stop' ? [] : dependencies(service).filter(isStopped);
+    if (chosen.size === eligible.length) break;
     for (const other of eligible) if (needed.includes(other) || isSidecarOf(other, service)) chosen.add(other);
   }
   const inOrder = [...chosen].sort((a, b) => dependencies(a).length - dependencies(b).length);

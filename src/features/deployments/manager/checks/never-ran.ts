@@ -1,6 +1,6 @@
 import { nameOf, stackOf, TaskState, taskState, type Service, type Task } from '../../../../api/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
-import { revisionsOf, servicesIn } from '../../../stacks/model/index.js';
+import { revisionsOf, serviceIn } from '../../../stacks/model/index.js';
 
 /**
  * Whether a service has never started successfully, so that a change of it is a correction, and has nothing to lose.
@@ -11,6 +11,6 @@ export function hasNeverRun(tx: ReadTransaction, service: Service): boolean {
   const hasServed = (task: Task): boolean => [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
   if (tasks.length === 0 || tasks.some(hasServed)) return false;
   return !revisionsOf(tx, stackOf(service.spec) ?? '').some(
-    (revision) => revision.hasRun && servicesIn(revision).some((one) => nameOf(one) === nameOf(service)),
+    (revision) => revision.hasRun && serviceIn(revision, nameOf(service)) !== undefined,
   );
 }

@@ -28,6 +28,7 @@ import {
   releaseOfVersion,
   releasingDeployment,
   runningMs,
+  serviceIn,
   servicesIn,
   taskDigest,
   type StackRevision,
@@ -259,7 +260,7 @@ function shareAPort(services: readonly Service[]): boolean {
 function hasLostAllNodes({ tx, revisions, nowMs }: StackView, service: Service): boolean {
   if (service.spec?.mode.case !== 'global' || runningMs(tx, service, nowMs) !== Infinity) return false;
   const good = revisions.findLast(({ state }) => state === 'good');
-  const earlier = good && servicesIn(good).find((each) => nameOf(each) === nameOf(service));
+  const earlier = good && serviceIn(good, nameOf(service));
   const constraints = ({ spec }: Service): string => spec?.task?.placement?.constraints.join() ?? '';
   return earlier !== undefined && constraints(earlier) !== constraints(service);
 }

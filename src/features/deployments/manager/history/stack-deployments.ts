@@ -21,7 +21,7 @@ import {
   type StackStatus,
   type TrackedService,
 } from '../../../../api/index.js';
-import { MINUTE_MS } from '../../../../base/index.js';
+import { cached, MINUTE_MS } from '../../../../base/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
 import { failedUrls } from '../../../proxy/model/url-checks.js';
@@ -293,9 +293,11 @@ function crashesOf(tx: ReadTransaction, service: Service, known: Crashes, nowMs:
 
 /** Whether this spec of a service was last seen crashing. */
 export function isCrashing({ stackStatus }: LatestDeployment, service: Service): boolean {
-  const tracked = stackStatus.services.find(({ name }) => name === nameOf(service));
+  const tracked = byName(stackStatus.services).get(nameOf(service));
   return tracked?.crashes.some(({ digest }) => digest === taskDigest(service.spec?.task)) === true;
 }
+
+const byName = cached((services: readonly TrackedService[]) => new Map(services.map((one) => [one.name, one])));
 
 /** Whether an update of the service has failed, and the leader has not yet decided whether to roll the stack back. */
 export function hasUnhandledFailure({ failure }: TrackedService): boolean {

@@ -16,7 +16,7 @@ import {
   type Service,
   type ServiceSpec,
 } from '../../../../api/index.js';
-import { newId, type Random } from '../../../../base/index.js';
+import { cached, cachedIfFrozen, newId, type Random } from '../../../../base/index.js';
 import { unpinned } from '../../../../specs/data-pin.js';
 import { withoutKeptMounts } from '../../../../specs/kept-mounts.js';
 import { unscaled } from '../../../../specs/scaling.js';
@@ -82,7 +82,7 @@ export function asInRevision(tx: Names, service: Service): Service {
   };
 }
 
-function revisionSpec({ spec = create(ServiceSpecSchema) }: Service): ServiceSpec {
+function revisionSpec({ spec = create(ServiceSpecSchema) }: Pick<Service, 'spec'>): ServiceSpec {
   return withLabels(
     asByPerson(withoutCredentials(unpinned(withoutEarlierImage(withoutKeptMounts(spec))))),
     LABELS_LEFT_OUT,
@@ -127,9 +127,15 @@ function areSameServices(recorded: readonly Service[], services: readonly Servic
  * get renamed.
  */
 export function isSameService(recorded: Service, now: Service): boolean {
-  if (recorded.spec === undefined) return false;
-  return equals(ServiceSpecSchema, withoutNames(recorded.spec), withoutNames(revisionSpec(now)));
+  return recorded.spec !== undefined && comparerOf(now.spec ?? create(ServiceSpecSchema))(recorded.spec);
 }
+
+/** Each change in a stack has all its services compared with its revisions again. */
+const comparerOf = cachedIfFrozen((spec: ServiceSpec) =>
+  cached((recorded: ServiceSpec) =>
+    equals(ServiceSpecSchema, withoutNames(recorded), withoutNames(revisionSpec({ spec }))),
+  ),
+);
 
 function withoutNames(spec: ServiceSpec): ServiceSpec {
   return withReferences(spec, (_table, { id }) => ({ id, name: '' }));

@@ -17,6 +17,7 @@ import {
   deploymentIn,
   deploymentsOf,
   releasedServices,
+  releasesAbout,
   releasingDeployment,
   UPDATE_RELEASES,
   type ReleasedService,
@@ -86,12 +87,12 @@ function countPeriodMs({ step }: Release): number {
   return step === TRIAL ? COUNT_PERIOD_MS.trial : COUNT_PERIOD_MS.compared;
 }
 
-/** The releases of the service's stack, after that of its own update. */
+/** The releases of the service's stack that concern it, after that of its own update. */
 function activeEntries(tx: ReadTransaction, { id, spec }: Service): readonly ReleasedService[] {
   const stack = stackOf(spec);
   const deployed = stack === undefined ? undefined : releasingDeployment(deploymentsOf(tx, stack));
   const own = UPDATE_RELEASES.get(tx, id);
-  return releasedServices({ services: [...(own ? [own] : []), ...(deployed?.services ?? [])] }).filter(isActive);
+  return releasedServices({ services: [...(own ? [own] : []), ...releasesAbout(deployed, id)] }).filter(isActive);
 }
 
 function releaseAmong(entries: readonly ReleasedService[], { id }: Service): Release | undefined {
