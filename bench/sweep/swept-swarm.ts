@@ -231,11 +231,14 @@ export class SweptSwarm implements AsyncDisposable {
 
   async *#replies<T>(call: () => AsyncIterable<T>): AsyncIterable<T> {
     await this.pass(0);
-    for await (const reply of call()) {
+    try {
+      for await (const reply of call()) {
+        await this.asClient();
+        yield reply;
+        await this.pass(0);
+      }
+    } finally {
       await this.asClient();
-      yield reply;
-      await this.pass(0);
     }
-    await this.asClient();
   }
 }

@@ -28,7 +28,8 @@ export interface ObjectChange {
 }
 
 export interface StoredObjects {
-  all<K extends Kind>(kind: K): readonly Objects[K][];
+  /** Those at the time of the call, to be read once. */
+  all<K extends Kind>(kind: K): Iterable<Objects[K]>;
   /** `take` returns the last change of each object since it was last called. */
   watch(): Disposable & { take(): readonly ObjectChange[] };
 }

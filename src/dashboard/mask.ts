@@ -161,12 +161,16 @@ function maskedError(error: unknown, read: readonly unknown[]): unknown {
 
 function maskedStore(store: StoredObjects): StoredObjects {
   return {
-    all: (kind) => masked(store.all(kind), RULES),
+    all: (kind) => maskedOneByOne(store.all(kind)),
     watch: () => {
       const changes = store.watch();
       return { ...changes, take: () => masked(changes.take(), RULES) };
     },
   };
+}
+
+function* maskedOneByOne<T>(objects: Iterable<T>): Generator<T> {
+  for (const object of objects) yield masked(object, RULES);
 }
 
 /** Only deployments keep their payload, and without the reasons, which quote errors. */

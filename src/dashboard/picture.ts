@@ -15,7 +15,7 @@ import { isErrorOfKind, type CallOptions } from '../rpc/index.js';
 import { changesAt } from './changes.js';
 import type { Feed } from './feed.js';
 import { CALL_TIMEOUT_MS, type Manager, type ObjectChange } from './manager.js';
-import { KINDS, type Kind, type Rows } from './model/rows.js';
+import type { Kind, Rows } from './model/rows.js';
 import { rowOf, type Described } from './rows-of.js';
 
 const FIRST_RETRY_MS = 500;
@@ -25,10 +25,10 @@ const LAST_RETRY_MS = 2_000;
 const CHANGES_PER_MESSAGE_MAX = 2_000;
 
 interface Objects {
-  readonly node: readonly Node[];
-  readonly service: readonly Service[];
-  readonly task: readonly Task[];
-  readonly network: readonly Network[];
+  readonly node: Iterable<Node>;
+  readonly service: Iterable<Service>;
+  readonly task: Iterable<Task>;
+  readonly network: Iterable<Network>;
 }
 
 export interface PictureDeps {
@@ -109,17 +109,13 @@ export class PictureReader implements Component {
     // After a restore from a backup, objects have older versions.
     this.#versions.clear();
     this.#changed.clear();
-    for (const kind of KINDS) {
-      const listed = new Set(objects[kind].map(({ id }) => id));
-      for (const id of feed.swarm[`${kind}s`].keys()) if (!listed.has(id)) this.#remove(kind, id);
-    }
-    for (const node of objects.node) this.#put('node', node);
-    for (const service of objects.service) this.#put('service', service);
-    for (const network of objects.network) this.#put('network', network);
     const pace = new Pace(clock, signal);
-    for (const task of objects.task) {
-      this.#put('task', task);
-      if (pace.isDue()) await pace.rest();
+    for (const kind of ['node', 'service', 'network', 'task'] as const) {
+      for (const object of objects[kind]) {
+        this.#put(kind, object);
+        if (pace.isDue()) await pace.rest();
+      }
+      for (const id of feed.swarm[`${kind}s`].keys()) if (!this.#versions.has(id)) this.#remove(kind, id);
     }
   }
 
@@ -141,7 +137,7 @@ export class PictureReader implements Component {
     return this.#changed.size > 0;
   }
 
-  #put(kind: Kind, object: Objects[Kind][number]): void {
+  #put(kind: Kind, object: ObjectChange['value']): void {
     const version = object.meta?.version?.index ?? 0n;
     if (version < (this.#versions.get(object.id) ?? 0n)) return;
     this.#versions.set(object.id, version);

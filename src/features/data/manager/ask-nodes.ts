@@ -1,4 +1,4 @@
-import { Code, errorText, isSwarmError, within } from '../../../base/index.js';
+import { Code, errorText, isSwarmError, LONG_STEP, Pace, within } from '../../../base/index.js';
 import { isNodeFailure } from '../../../rpc/index.js';
 import { CONTAINERS_ABILITY, hasAbility } from '../../../specs/abilities.js';
 import { runsSwarmd } from '../../../specs/node-programs.js';
@@ -47,8 +47,13 @@ export async function askNodes(
   // Each lane asks one node after the other, so that a node which hangs holds up few others.
   const lists = new Map<string, readonly VolumeInstance[]>();
   const waiting = nodeIds.values();
+  const pace = new Pace(deps.clock, signal);
   const lane = async (): Promise<void> => {
-    for (const nodeId of waiting) lists.set(nodeId, await ask(nodeId));
+    for (const nodeId of waiting) {
+      lists.set(nodeId, await ask(nodeId));
+      // Nodes without a session fail at once.
+      if (nodeIds.length > NODES_AT_ONCE && pace.isDue(LONG_STEP)) await pace.rest();
+    }
   };
   await Promise.all(nodeIds.slice(0, NODES_AT_ONCE).map(lane));
   const instances = nodeIds.flatMap((nodeId) => lists.get(nodeId) ?? []);
