@@ -33,6 +33,14 @@ export interface Placement {
   fitOf(task: Task): (nodeId: string) => boolean;
 }
 
+/** The scheduler avoids nodes on which a service fails, so the tasks of a crashing one may never get even. */
+const MOVES_PER_REPLICA_MAX = 2;
+
+interface Request extends RebalanceOptions {
+  /** The moves that it has begun. */
+  begun: number;
+}
+
 export interface RebalancerDeps {
   readonly store: Store;
   readonly clock: Clock;
@@ -54,7 +62,7 @@ export interface RebalanceOptions {
 export class Rebalancer implements Component {
   readonly #deps: RebalancerDeps;
   readonly #wakeUp = new WakeUp();
-  readonly #requests = new Map<string, RebalanceOptions>();
+  readonly #requests = new Map<string, Request>();
   readonly #readyNodes = new Set<string>();
   #spreadAtMs: number | undefined;
   #moves: Moves;
@@ -66,7 +74,7 @@ export class Rebalancer implements Component {
 
   /** Starts to spread the service's tasks evenly. Returns at once. */
   request(serviceId: string, desired: RebalanceOptions): void {
-    this.#requests.set(serviceId, desired);
+    this.#requests.set(serviceId, { ...desired, begun: 0 });
     this.#wakeUp.notify();
   }
 
@@ -161,9 +169,9 @@ export class Rebalancer implements Component {
         await this.#moves.advance(batch, now, pace);
         for (const { task, service } of apart)
           isolation.run(task.id, () => batch.update((tx) => this.#gather(tx, task.id, service.id, now)));
-        for (const [serviceId, desired] of this.#requests) {
+        for (const [serviceId, request] of this.#requests) {
           const hasMore = isolation.run(serviceId, () =>
-            batch.update((tx) => this.#spread(tx, serviceId, desired, now)),
+            batch.update((tx) => this.#spread(tx, serviceId, request, now)),
           );
           if (hasMore === false) this.#requests.delete(serviceId);
           if (pace.isDue()) await pace.rest();
@@ -181,7 +189,7 @@ export class Rebalancer implements Component {
       const [cluster] = tx.find('cluster', by.all());
       for (const service of tx.find('service', by.all())) {
         if (movesOnJoin(service, cluster) && !this.#requests.has(service.id))
-          this.#requests.set(service.id, { budget: 0 });
+          this.#requests.set(service.id, { budget: 0, begun: 0 });
       }
     });
   }
@@ -194,10 +202,11 @@ export class Rebalancer implements Component {
   }
 
   /** Starts as many moves of the service as are allowed. Returns whether more may follow. */
-  #spread(tx: Parameters<Moves['begin']>[0], serviceId: string, desired: RebalanceOptions, now: Instant): boolean {
+  #spread(tx: Parameters<Moves['begin']>[0], serviceId: string, request: Request, now: Instant): boolean {
     const service = tx.get('service', serviceId);
     if (service === undefined || service.spec?.mode.case !== 'replicated') return false;
     if (immovableReason(service) !== undefined) return service.updateStatus !== undefined;
+    if (request.begun >= MOVES_PER_REPLICA_MAX * Number(service.spec.mode.value.replicas)) return false;
     const underWay = this.#moves.ofService(serviceId);
     // Some new tasks have no node yet, so it is unknown how the tasks will be spread after their moves.
     if (underWay.some((replacement) => replacement.nodeId === '')) return true;
@@ -205,9 +214,10 @@ export class Rebalancer implements Component {
     const sample = tx.find('task', by.service(serviceId))[0];
     if (sample === undefined) return false;
     for (const move of this.plan(tx, service, this.#deps.placement.fitOf(sample))) {
-      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: desired.budget, now })) break;
+      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: request.budget, now })) break;
       begun += 1;
     }
+    request.begun += begun;
     return begun + underWay.length > 0;
   }
 }
