@@ -34,6 +34,7 @@ import { withCurrentData } from '../features/secret-versions/manager/references.
 import { PayloadRollout } from '../features/secret-versions/manager/rollout.js';
 import { STACK_ROLLBACK_LABEL } from '../features/stacks/model/index.js';
 import type { ReadTransaction, WriteTransaction } from '../store/index.js';
+import { removeService } from './control-api/index.js';
 
 /**
  * Everything that managers do automatically because a label asks for it. The leader runs the components; the Control
@@ -49,7 +50,11 @@ export class Automation {
   }
 
   get rollbackDeps(): AutomationDeps & RollbackDeps {
-    return { ...this.#deps, prepare: (spec, old) => this.#written(spec, old) };
+    return {
+      ...this.#deps,
+      prepare: (spec, old) => this.#written(spec, old),
+      remove: (tx, service) => removeService(tx, { automation: this, clock: this.#deps.clock }, service),
+    };
   }
 
   #written(spec: ServiceSpec, old: Service | undefined): ServiceSpec {

@@ -8,7 +8,7 @@ export function rollbackReplacesFiles({ spec, previousSpec }: Service): boolean 
   );
 }
 
-function writableMounts(spec: ServiceSpec | undefined): readonly Mount[] {
+export function writableMounts(spec: ServiceSpec | undefined): readonly Mount[] {
   const mounts = containerOfSpec(spec?.task)?.mounts ?? [];
   return mounts.filter(({ type, source, readonly }) => type !== Mount_Type.TMPFS && source !== '' && !readonly);
 }

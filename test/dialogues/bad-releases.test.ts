@@ -7,7 +7,12 @@ let dialogue: ServiceDialogue;
 beforeEach(async () => {
   dialogue = new ServiceDialogue();
   await dialogue.start();
-  await run('nodes w1', 'image crash ends=1s exit=1', 'image sick start=3s unhealthy');
+  await run(
+    'nodes w1',
+    'network create --name ingress --ingress',
+    'image crash ends=1s exit=1',
+    'image sick start=3s unhealthy',
+  );
   await run('image migrate:1 ends=1s', 'image migrate:2 ends=5s');
 });
 
@@ -49,6 +54,22 @@ describe('a failed deployment', () => {
     const printed = await release('migrate migrate:2 job', 'web web:2 after=migrate', 'worker crash');
     expect(printed).toContain('shop is back on revision 1. The migration stays. shop_worker is new, and stays.');
     expect(await running()).toContain('web:1');
+  });
+
+  it.for(['port=80', 'volume=files com.swarmkit.data=stay', 'port=80 volume=files'])(
+    'removes a new service that has taken the place of an old one with %s',
+    async (place) => {
+      await release(`web web:1 ${place}`);
+      await run('image web:sick start=3s unhealthy', 'declare web', `declare www web:sick ${place}`);
+      expect(await dialogue.answer('deploy --prune')).toContain('shop is back on revision 1.\n');
+      expect(await running()).toEqual(['web:1']);
+    },
+  );
+
+  it('removes a new service in front of an old one, which gets its port back', async () => {
+    await release('web web:1 port=80');
+    expect(await release('web web:1', 'front crash port=80')).toContain('shop is back on revision 1.\n');
+    expect(await running()).toEqual(['web:1']);
   });
 
   it('takes the rollback of a script as done, and only the next one as a further step', async () => {
@@ -98,6 +119,17 @@ describe('going back is unsafe', () => {
     const printed = await release('db crash volume=pg');
     expect(printed).toContain('the new image of shop_db has changed files in volume pg; there is no backup');
     expect(await running()).not.toContain('db:1');
+  });
+
+  it.for([
+    ['', 'volume=files', 'port'],
+    ['volume=files', 'volume=files', 'has changed files in volume files'],
+    ['after=migrate', 'after=migrate', 'has not run since the migration'],
+  ])('if a service with "%s" was renamed to one with "%s"', async ([before, after, why]) => {
+    await release('migrate migrate:1 job', `web web:1 port=80 ${before}`.trim());
+    await run('declare web', 'declare migrate migrate:2 job', `declare www crash port=80 ${after}`);
+    expect(await dialogue.answer('deploy --prune')).toMatch(new RegExp(`not rolled back: .*${why}`, 's'));
+    expect(await running()).not.toContain('web:1');
   });
 
   it('if the task that has changed them was rejected since', async () => {

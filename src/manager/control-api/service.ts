@@ -150,7 +150,11 @@ function newDraft(
   return { ...draft, after: withMemory(tx, control, safe) };
 }
 
-export function removeService(tx: WriteTransaction, { automation, clock }: ChangeContext, service: Service): void {
+export function removeService(
+  tx: WriteTransaction,
+  { automation, clock }: Pick<ChangeContext, 'automation' | 'clock'>,
+  service: Service,
+): void {
   pauseIfFailureLeaves(tx, service, clock.nowMs());
   automation?.beforeRemoval(tx, service);
   tx.remove('service', service.id);

@@ -47,11 +47,15 @@ interface Shop {
   readonly managers?: number;
   readonly rate?: number;
   readonly hasMigration?: boolean;
+  readonly migration?: string;
+  readonly web?: string;
+  readonly database?: string;
   readonly order?: UpdateConfig_UpdateOrder;
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-function itemsOf(image: string, { replicas = 1, order = START_FIRST, labels, hasMigration }: Shop) {
+function itemsOf(image: string, shop: Shop) {
+  const { replicas = 1, order = START_FIRST, labels, hasMigration, database = 'redis' } = shop;
   const item = (name: string, container: object, count: number, own = {}, update = {}) => {
     const spec = create(ServiceSpecSchema, {
       annotations: { name, labels: { [NAMESPACE_LABEL]: 'shop', ...own } },
@@ -65,13 +69,19 @@ function itemsOf(image: string, { replicas = 1, order = START_FIRST, labels, has
   const migration = create(ServiceSpecSchema, {
     annotations: { name: 'shop_migrate', labels: { [NAMESPACE_LABEL]: 'shop' } },
     mode: { case: 'replicatedJob', value: { maxConcurrent: 1n, totalCompletions: 1n } },
-    task: { runtime: { case: 'container', value: { image } } },
+    task: { runtime: { case: 'container', value: { image: shop.migration ?? image } } },
   });
   const after = hasMigration && { 'com.swarmkit.after': 'migrate' };
   return [
     ...(hasMigration ? [{ object: { case: 'service', value: migration } } as const] : []),
-    item('shop_db', { image: 'redis' }, 1),
-    item('shop_web', { image }, replicas, { 'com.swarmkit.host': 'shop.test', ...after, ...labels }, { order }),
+    item('shop_db', { image: database }, 1),
+    item(
+      shop.web ?? 'shop_web',
+      { image },
+      replicas,
+      { 'com.swarmkit.host': 'shop.test', ...after, ...labels },
+      { order },
+    ),
     item('shop_worker', { image }, 1),
   ];
 }
@@ -123,12 +133,13 @@ async function begin(shop: Shop = {}) {
     return work;
   };
   const run = (command: string) => settled(Object.assign(shell, { channel: socket() }).run(command));
-  const submit = (image: string) => {
+  const submit = (image: string, changes: Shop = {}) => {
     const order = { id: `order${cluster.store.version}`, account: 'ci' };
-    const requests = ReadableStream.from([{ stack: 'shop', order, declared: { items: itemsOf(image, shop) } }]);
+    const items = itemsOf(image, { ...shop, ...changes });
+    const requests = ReadableStream.from([{ stack: 'shop', order, declared: { items, prune: true } }]);
     return settled(createClient(Deployments, socket()).deployStack(requests, { signal: NEVER }));
   };
-  const deploy = (image: string) => submit(image).then(() => run('stack follow shop'));
+  const deploy = (image: string, changes?: Shop) => submit(image, changes).then(() => run('stack follow shop'));
   const tasksOf = (name: string): readonly Task[] =>
     cluster
       .view((tx) => tx.find('task', by.service(tx.find('service', by.name(name))[0]?.id ?? '')))
@@ -199,11 +210,12 @@ describe.each([1, 3])('with %d replicas', (replicas) => {
     expect([seen.failed, revisions()]).toEqual([0, ['good', 'good']]);
   });
 
-  it('a release whose URL fails gets no request', async () => {
+  it.each([500])('a release whose URL answers %d gets no request', async (status) => {
     const { app, seen, deploy, images } = await begin({ replicas });
-    app.ofNew = () => ERROR;
+    app.ofNew = () => ({ status });
     const { err } = await deploy('web:2');
-    expect(err).toMatch(/shop.test answers 500 in the new version, but works in the old[^]*back on revision 1/);
+    expect(err).toContain(`shop.test answers ${status} in the new version, but works in the old`);
+    expect(err).toMatch(/back on revision 1/);
     expect([seen.failed, images()]).toEqual([0, times(replicas, 'web:1')]);
   });
 
@@ -287,6 +299,13 @@ it.each([START_FIRST, STOP_FIRST])('holds a sticky release at two new tasks, in 
   expect((await deploy('web:2')).err).toMatch(COUNTS);
   expect(images()).toBe(times(4, 'web:1'));
   expect(seen.started.filter((one) => one.endsWith('web:2'))).toEqual(['shop_web web:2', 'shop_web web:2']);
+});
+
+it('gives a domain back to the service that a broken one with another name has replaced', async () => {
+  const { app, deploy, images } = await begin();
+  app.ofNew = () => ERROR;
+  expect((await deploy('web:2', { web: 'shop_www' })).err).toContain('shop is back on revision 1');
+  expect([images(), images('shop_www'), images('shop_worker')]).toEqual(['web:1', '', 'web:1']);
 });
 
 it('does not count maintenance pages', async () => {

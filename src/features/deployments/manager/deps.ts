@@ -10,7 +10,7 @@ import type {
   Task,
 } from '../../../api/index.js';
 import type { Automation, ChangeContext } from '../../../manager/control-api/index.js';
-import type { Objects, ReadTransaction, Store } from '../../../store/index.js';
+import type { Objects, ReadTransaction, Store, WriteTransaction } from '../../../store/index.js';
 import type { Acts, AutomationDeps } from '../../automation/manager/index.js';
 import type { ChangeQuestion } from '../../data/model/index.js';
 
@@ -89,6 +89,8 @@ export type Rehearse = (
 export interface RollbackDeps extends Pick<AutomationDeps, 'random' | 'clock'> {
   /** Returns the spec with the additions that managers make to every spec before they store it. */
   readonly prepare: (spec: ServiceSpec, old: Service | undefined) => ServiceSpec;
+  /** Removes a service, as the Control service does. */
+  readonly remove: (tx: WriteTransaction, service: Service) => void;
 }
 
 /** What a rollback asks the nodes. */

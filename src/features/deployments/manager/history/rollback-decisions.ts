@@ -33,6 +33,7 @@ import {
   taskDigest,
   type StackRevision,
 } from '../../../stacks/model/index.js';
+import { displacedBy } from './displaced-services.js';
 import { isCrashing, hasUnhandledFailure, type LatestDeployment } from './stack-deployments.js';
 import { rollbackChanges } from './stack-rollback.js';
 import {
@@ -150,14 +151,16 @@ function rollbackLimitedTo(
     scaledFrom: now.scaledFrom,
     spec: withDataOf(tx, now.spec as ServiceSpec, earlier.spec),
   });
-  return {
+  const isNamed = (service: Service): boolean => names.has(nameOf(service));
+  const plan = {
     changed: changed
       .filter(({ now }) => names.has(nameOf(now)))
       .map(({ earlier, now }) => ({ earlier: isData ? asInRevision(tx, onlyData(earlier, now)) : earlier, now }))
       .filter(({ earlier, now }) => !isSameService(earlier, now)),
-    created: created.filter((service) => names.has(nameOf(service))),
-    kept,
+    created: created.filter(isNamed),
   };
+  const restored = [...plan.changed.map(({ earlier }) => earlier), ...plan.created];
+  return { ...plan, kept, displaced: displacedBy(restored, kept.filter(isNamed)) };
 }
 
 /** Whether a rollback changes nothing but secrets and configs. */

@@ -31,7 +31,10 @@ async function revisionsAfter(sizes: readonly number[]): Promise<readonly (numbe
   const random = new SeededRandom(1);
   const store = new MemoryStore({}, { clock });
   const deps = { store, clock, random, log: SILENT_LOGGER };
-  const revisions = new StackRevisions({ ...deps, prepare: (spec) => spec }, new Acts(SILENT_LOGGER));
+  const revisions = new StackRevisions(
+    { ...deps, prepare: (spec) => spec, remove: () => undefined },
+    new Acts(SILENT_LOGGER),
+  );
   const stop = new AbortController();
   const running = revisions.run(stop.signal).catch(() => undefined);
   for (const [at, bytes] of sizes.entries()) {

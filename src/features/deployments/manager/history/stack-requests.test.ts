@@ -46,7 +46,7 @@ it.each([
       writeRollback(
         tx,
         { stack: 'shop', target, reason: 'an update failed' },
-        { clock: new SimClock(), random, prepare },
+        { clock: new SimClock(), random, prepare, remove: () => undefined },
       );
     });
     const { task } = specOf('web:3');

@@ -60,6 +60,8 @@ export interface RollbackChanges {
   readonly created: readonly Service[];
   /** The current services that the revision lacks. They stay, unless the user gives `--prune`. */
   readonly kept: readonly Service[];
+  /** The new services that an automatic rollback removes (`now`), each with the one that needs its place. */
+  readonly displaced?: RollbackChanges['changed'];
 }
 
 /**

@@ -183,17 +183,20 @@ export function rollBackFailedUpdate(
   const intended = intend(tx, deploymentThatChanged(view, failed), target, plan);
   const unsafe = whyUnsafe(intended, answers);
   if (unsafe !== undefined) throw new RollbackRefused(unsafe);
+  const removed = new Set(plan.displaced?.map(({ now }) => now));
   const wentBack = {
     revision: target.number,
     atMs: nowMs,
     isData: isOnlyData(tx, plan),
     keepsMigration: keepsMigration(intended),
     addedServices: plan.kept
+      .filter((kept) => !removed.has(kept))
       .filter((kept) => !isJob(kept) && intended.failed.services.some(({ serviceId }) => serviceId === kept.id))
       .map(nameOf),
   };
   const reason = `stack ${stack} went ${STACK_ROLLBACK_REASON} ${target.number}, as the update of ${name} failed`;
-  const switches = writeRollback(tx, { stack, target, reason, failure: plan }, deps);
+  const removeConflicting = (): void => removed.forEach((service) => deps.remove(tx, service));
+  const switches = writeRollback(tx, { stack, target, reason, failure: plan, removeConflicting }, deps);
   const services = servicesOfStack(tx, stack);
   const opened = nextDeployment(latest, Deployment_Origin.AUTOMATIC_ROLLBACK, nowMs);
   const why = [whyFailed(view, name), ...switches].join('; ');

@@ -73,9 +73,9 @@ export function intend(
   tx: ReadTransaction,
   failed: Deployment,
   target: StackRevision,
-  { changed }: RollbackChanges,
+  { changed, displaced = [] }: RollbackChanges,
 ): IntendedRollback {
-  const restored = changed
+  const restored = [...changed, ...displaced]
     .filter(({ earlier, now }) => !sameProgram(earlier.spec?.task, now.spec?.task))
     .map(({ earlier, now }) => ({
       earlier,
@@ -184,7 +184,7 @@ function useByNewImage(rollback: IntendedRollback, restored: Restored) {
   // The tasks of a skipped version may have left the history.
   if (skippedMs !== undefined) return { tasks, sinceMs: skippedMs };
   const ofImage = tasks.filter(({ spec }) => imageOfSpec(spec) === image);
-  return { tasks: startedAmong(ofImage), sinceMs: entry?.oldStoppedMs ?? 0 };
+  return { tasks: startedAmong(ofImage), sinceMs: entry?.oldStoppedMs || createdMs(now) };
 }
 
 /** When another image first took over, if that was in a deployment between the target and the failed one. */
