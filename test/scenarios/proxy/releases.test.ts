@@ -331,6 +331,35 @@ it.each([
   expect([images(), images('shop_worker')]).toEqual([times(replicas, 'web:1'), 'web:1']);
 });
 
+describe('a deployment of other services during the watch', () => {
+  it.each([
+    ['one', [{ database: 'redis:2' }]],
+    ['several', [{ database: 'redis:3' }, { database: 'redis:2' }, { database: 'redis:2' }]],
+    ['one that is undone', [{ database: 'redis:2' }, { database: 'crash' }]],
+  ])('does not end it, and stays when the release is undone: %s', async (_what, changes) => {
+    const { app, deploy, images, pass, revisions, findings, failsAThird } = await begin({ hasMigration: true });
+    app.script = ({ spec }) => (imageOf(spec) === 'crash' ? { runMs: 100, exitCode: 1 } : {});
+    await deploy('web:2');
+    for (const change of changes) await pass(40_000).then(() => deploy('web:2', change));
+    await pass(40_000);
+    app.ofNew = failsAThird;
+    await pass(180_000);
+    expect([images(), images('shop_worker'), images('shop_db')]).toEqual(['web:1', 'web:1', 'redis:2']);
+    expect(new Set(revisions().slice(1, -1))).toEqual(new Set(['failed']));
+    expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringMatching(COUNTS) }]);
+  });
+
+  it('starts no old task on the schema of a further migration', async () => {
+    const { app, seen, deploy, pass, findings, failsAThird } = await begin({ hasMigration: true });
+    await deploy('web:2');
+    await deploy('web:2', { migration: 'migrate:3' });
+    app.ofNew = (_task, isCheck) => (isCheck ? GOOD : failsAThird());
+    await pass(180_000);
+    expect(seen.started).not.toContain('shop_web web:1');
+    expect(await findings()).toMatchObject([{ code: 'site-errors' }]);
+  });
+});
+
 describe('a bad version that is replaced during its watch', () => {
   async function doubted() {
     const world = await begin({ rate: 3 });

@@ -50,6 +50,17 @@ export function releasingDeployment(history: readonly Deployment[]): Deployment 
   return history.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
 }
 
+/** The deployment with which a watch has begun, and whose way back undoes it. Later ones only continue that watch. */
+export function firstOfWatch(
+  history: readonly Deployment[],
+  deployment: Deployment,
+  { taskDigest: digest, watchedUntilMs }: Release,
+): Deployment {
+  const isSame = ({ release }: ReleasedService): boolean =>
+    release.taskDigest === digest && release.watchedUntilMs === watchedUntilMs;
+  return history.find((one) => watchedUntilMs > 0 && releasedServices(one).some(isSame)) ?? deployment;
+}
+
 /** The release that judges the version which the service runs now, or that has failed with it. */
 export function releaseOfVersion(deployment: Deployment | undefined, service: Service): Release | undefined {
   const release = releasesAbout(deployment, service.id).find(({ serviceId }) => serviceId === service.id)?.release;

@@ -4,6 +4,7 @@ import {
   hasRolledItselfBack,
   imageOfSpec,
   isPaused,
+  msFromTimestamp,
   nameOf,
   PortConfig_PublishMode,
   Release_Step,
@@ -21,6 +22,7 @@ import { failedUrls } from '../../../proxy/model/url-checks.js';
 import { withDataOf, withDueData } from '../../../secret-versions/manager/index.js';
 import {
   deploymentsOf,
+  firstOfWatch,
   isSingleRequest,
   isFinished,
   pausesOnFailure,
@@ -92,7 +94,8 @@ export function remedyFor(view: StackView, failed: TrackedService): Remedy {
   if (service?.spec === undefined) return { kind: 'none' };
   if (isRollback(failed.changedBy)) return { kind: 'refuse', why: 'that update was already a rollback of the stack' };
   // The stack has already been rolled back since the failure.
-  if (view.current?.from !== undefined && isRollback(latest.origin)) return { kind: 'none' };
+  const isEarlier = (failed.failure?.startedMs ?? 0) <= msFromTimestamp(latest.startedAt);
+  if (view.current?.from !== undefined && isRollback(latest.origin) && isEarlier) return { kind: 'none' };
   // The service is about to get new data of a secret or config, which may fix it.
   if (withDueData(tx, service.spec) !== service.spec) return { kind: 'wait' };
   const areAllRolledBack =
@@ -198,7 +201,9 @@ export function markFor(view: StackView): RevisionMark | undefined {
 export function revisionsOfFailedReleases(view: StackView): readonly StackRevision[] {
   const failed = releasesIn(view, view.services).filter(({ step }) => step === Release_Step.WITHDRAWN);
   if (failed.length === 0) return [];
-  const first = releasingDeployment(deploymentsOf(view.tx, view.latest.stack))?.revision || Infinity;
+  const history = deploymentsOf(view.tx, view.latest.stack);
+  const releasing = releasingDeployment(history) ?? view.latest;
+  const first = Math.min(...failed.map((release) => firstOfWatch(history, releasing, release).revision || Infinity));
   const hasFailed = ({ spec }: Service): boolean =>
     failed.some((release) => release.taskDigest === taskDigest(spec?.task));
   return view.revisions.filter((one) => one.number >= first && one !== view.current && servicesIn(one).some(hasFailed));

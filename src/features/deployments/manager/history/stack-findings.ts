@@ -15,6 +15,7 @@ import {
   countsText,
   deploymentsOf,
   failedUpdateMs,
+  firstOfWatch,
   hasReleaseFailed,
   releasedServices,
   releaseFailureText,
@@ -41,7 +42,7 @@ export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Find
       stuck ??
       wentBack(stack, standingRollback(history)) ??
       tooLargeFinding(stack, stackStatus);
-    const doubted = doubtedReleaseFindings(releasingDeployment(history));
+    const doubted = doubtedReleaseFindings(history);
     if (problem === undefined) return doubted;
     const sinceMs = Math.min(problem.sinceMs, nowMs);
     return [{ ...problem, id: `stack:${stack}`, severity: 'warning', subject: stack, stack, sinceMs }, ...doubted];
@@ -49,12 +50,14 @@ export function stackFindings(tx: ReadTransaction, nowMs: number): readonly Find
 }
 
 /** The releases whose requests have got worse, and that cannot be compared with the old version. */
-function doubtedReleaseFindings(deployment: Deployment | undefined): readonly Finding[] {
-  if (deployment === undefined) return [];
-  const back = wayBackCommand(deployment);
-  return releasedServices(deployment)
+function doubtedReleaseFindings(history: readonly Deployment[]): readonly Finding[] {
+  const releasing = releasingDeployment(history);
+  if (releasing === undefined) return [];
+  return releasedServices(releasing)
     .filter(({ release }) => release.step === Release_Step.WATCH && release.unjudged !== Release_Symptom.NO_SYMPTOM)
-    .map(({ name, serviceId, release }) => ({
+    .map((entry) => ({ ...entry, deployment: firstOfWatch(history, releasing, entry.release) }))
+    .map((entry) => ({ ...entry, back: wayBackCommand(entry.deployment) }))
+    .map(({ name, serviceId, release, deployment, back }) => ({
       id: `release:${name}`,
       severity: 'warning',
       code: 'release-doubted',
@@ -80,7 +83,7 @@ function failedReleaseFinding(
     const release = service && releaseOfVersion(deployment, service);
     const failure = status.services.find((one) => one.name === name)?.failure;
     if (deployment === undefined || release === undefined || failure?.isHandled !== true) continue;
-    const back = wayBackCommand(deployment);
+    const back = wayBackCommand(firstOfWatch(history, deployment, release));
     return {
       code: 'stack-cannot-go-back',
       what: `the new version of ${name} has failed, and stack ${deployment.stack} is not rolled back`,

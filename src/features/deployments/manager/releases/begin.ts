@@ -24,6 +24,7 @@ import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../prox
 import {
   deploymentsOf,
   releasedServices,
+  releaseOfVersion,
   releasingDeployment,
   revisionsOf,
   servicesOfStack,
@@ -34,14 +35,17 @@ import { matchesVersion } from '../../manager/history/stack-revision.js';
 import { isBusy } from './steps.js';
 import { canCompare, isOfRelease, isRouted, servingTasks } from './tasks.js';
 
+const { CREATED, UPDATED, UNCHANGED } = DeployedService_Change;
+
 /** The rate that is assumed until a proxy has reported to a new leader. It is enough for a trial. */
 const UNKNOWN_RATE = 1;
 
 export type Traffic = Pick<ReleaseTraffic, 'requestsPerSecond' | 'lastHour' | 'take' | 'admissionOf'>;
 
 /**
- * Gives a release to each service of a written deployment that still runs tasks of another version. A deployment that
- * changes nothing continues the releases of the one before. Rollbacks are never judged.
+ * Gives a release to each service of a written deployment that still runs tasks of another version. A service that
+ * it leaves unchanged stays under its watch, unless a job changes: the old version has not run on that job's schema.
+ * Rollbacks are never judged.
  */
 export function withReleases(tx: ReadTransaction, deployment: Deployment, traffic: Traffic | undefined): Deployment {
   if (deployment.origin !== Deployment_Origin.DEPLOY) return deployment;
@@ -53,11 +57,16 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
     [...releasedServices(before), ...recentlyFailed].map(({ serviceId, release }) => [serviceId, release]),
   );
   const repeated = before && isUnchangedSince(tx, before) ? before : undefined;
-  const earlier = new Map(releasedServices(repeated).map((entry) => [entry.serviceId, entry]));
+  const earlier = new Map(releasedServices(before).map((entry) => [entry.serviceId, entry]));
+  const migrates = deployment.services.some(
+    ({ isJob: isAJob, change }) => isAJob && (change === CREATED || change === UPDATED),
+  );
   const services = deployment.services.map((entry) => {
     const service = tx.get('service', entry.serviceId);
     if (service === undefined) return entry;
-    const { release: last, oldDigest = '' } = earlier.get(service.id) ?? {};
+    const isContinued = repeated !== undefined || (entry.change === UNCHANGED && !migrates);
+    const last = isContinued ? releaseOfVersion(before, service) : undefined;
+    const oldDigest = earlier.get(service.id)?.oldDigest ?? '';
     const isWatched = last?.step === Release_Step.WATCH || last?.step === Release_Step.DOUBT;
     const begun = isWatched
       ? undefined
@@ -131,7 +140,7 @@ function usualOf(counts: RequestCounts) {
  */
 function workersOf(tx: ReadTransaction, routed: Service, entries: readonly DeployedService[]): string[] {
   const updated = entries
-    .filter(({ change, isJob: isAJob }) => change === DeployedService_Change.UPDATED && !isAJob)
+    .filter(({ change, isJob: isAJob }) => change === UPDATED && !isAJob)
     .flatMap(({ serviceId }) => tx.get('service', serviceId) ?? []);
   const alike = updated.filter(
     (one) => imageOfSpec(one.spec?.task) === imageOfSpec(routed.spec?.task) && !isRouted(tx, one),

@@ -1,19 +1,20 @@
 // The one task of the old version that runs again during a doubt. It shares the slot of a new task, as during an update
 // that starts first. So a rollback keeps it, and any other update, also under a stock leader, stops it.
-import { isRunnable, TaskState, type Release, type Service } from '../../../../api/index.js';
+import { isRunnable, TaskState, type Deployment, type Release, type Service } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import { placeOf, TaskFactory } from '../../../../manager/orchestrator/index.js';
 import { startsFirst } from '../../../../specs/update-order.js';
 import { by, type ReadTransaction, type WriteTransaction } from '../../../../store/index.js';
 import { isHeld } from '../../../automation/model/index.js';
 import { mountsLocalVolumes } from '../../../data/model/index.js';
-import { revisionsOf, servicesIn, taskDigest } from '../../../stacks/model/index.js';
+import { deploymentsOf, firstOfWatch, revisionsOf, servicesIn, taskDigest } from '../../../stacks/model/index.js';
 import { mayGoBack } from '../may-go-back.js';
 import { failedTasks, isOfRelease, servingTasks, type Subject } from './tasks.js';
 
 /** An old task may start where it can run next to the new ones, and where a rollback would be allowed. */
 export function mayStartOld(tx: ReadTransaction, subject: Subject): boolean {
-  const { deployment, service } = subject;
+  const { service } = subject;
+  const deployment = deploymentToUndo(tx, subject);
   const tasks = tx.find('task', by.service(service.id));
   if (!startsFirst(tx, service, tasks) || oldVersionOf(tx, subject) === undefined) return false;
   if (deployment !== undefined) return mayGoBack(tx, deployment);
@@ -45,7 +46,9 @@ export function stopOldTask(tx: WriteTransaction, { oldTaskId }: Release): void 
  * The service with the version to which a rollback would return. A revision lacks the registry's password, so the spec
  * is taken from the previous one, or from an old task if the service was scaled since.
  */
-function oldVersionOf(tx: ReadTransaction, { deployment, service, release }: Subject): Service | undefined {
+function oldVersionOf(tx: ReadTransaction, subject: Subject): Service | undefined {
+  const { service, release } = subject;
+  const deployment = deploymentToUndo(tx, subject);
   const previous = { ...service, spec: service.previousSpec, specVersion: service.previousSpecVersion };
   if (deployment === undefined) return previous;
   const target = revisionsOf(tx, deployment.stack).find(({ number }) => number === deployment.wayBack);
@@ -56,4 +59,8 @@ function oldVersionOf(tx: ReadTransaction, { deployment, service, release }: Sub
   if (isOfRelease(version, service.previousSpec?.task)) return previous;
   const task = tx.find('task', by.service(service.id)).find(({ spec }) => isOfRelease(version, spec));
   return task && { ...service, spec: { ...earlier.spec, task: task.spec }, specVersion: task.specVersion };
+}
+
+function deploymentToUndo(tx: ReadTransaction, { deployment, release }: Subject): Deployment | undefined {
+  return deployment && firstOfWatch(deploymentsOf(tx, deployment.stack), deployment, release);
 }
