@@ -210,12 +210,12 @@ describe.each([1, 3])('with %d replicas', (replicas) => {
     expect([seen.failed, revisions()]).toEqual([0, ['good', 'good']]);
   });
 
-  it.each([500])('a release whose URL answers %d gets no request', async (status) => {
+  it.each([500, 404])('a release whose URL answers %d gets no request', async (status) => {
     const { app, seen, deploy, images } = await begin({ replicas });
     app.ofNew = () => ({ status });
     const { err } = await deploy('web:2');
     expect(err).toContain(`shop.test answers ${status} in the new version, but works in the old`);
-    expect(err).toMatch(/back on revision 1/);
+    expect(err).toMatch(/com.swarmkit.host.check [^]*back on revision 1/);
     expect([seen.failed, images()]).toEqual([0, times(replicas, 'web:1')]);
   });
 
@@ -299,6 +299,31 @@ it.each([START_FIRST, STOP_FIRST])('holds a sticky release at two new tasks, in 
   expect((await deploy('web:2')).err).toMatch(COUNTS);
   expect(images()).toBe(times(4, 'web:1'));
   expect(seen.started.filter((one) => one.endsWith('web:2'))).toEqual(['shop_web web:2', 'shop_web web:2']);
+});
+
+describe('if the checks of a new task get lost', () => {
+  const LOST: Answer = { status: 0 };
+
+  it('it gets no request while those of an old task pass', async () => {
+    const { app, seen, deploy, images } = await begin();
+    app.ofNew = (_task, isCheck) => (isCheck ? LOST : { status: 504 });
+    const { err } = await deploy('web:2');
+    expect([seen.failed, images()]).toEqual([0, 'web:1']);
+    expect(err).toContain('does not answer within 10 s in the new version');
+  });
+
+  it('it is released if those of an old task get lost too', async () => {
+    const { app, deploy, images } = await begin();
+    Object.assign(app, { ofNew: () => LOST, ofOld: () => LOST });
+    expect([(await deploy('web:2')).code, images()]).toEqual([0, 'web:2']);
+  });
+});
+
+it('releases a service whose front page is missing in both versions', async () => {
+  const { app, deploy, images, release } = await begin();
+  Object.assign(app, { ofNew: () => ({ status: 404 }), ofOld: () => ({ status: 404 }) });
+  expect(await deploy('web:2')).toMatchObject({ code: 0 });
+  expect([images(), release()?.haveBothFailed]).toEqual(['web:2', false]);
 });
 
 it('gives a domain back to the service that a broken one with another name has replaced', async () => {

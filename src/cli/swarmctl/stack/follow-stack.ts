@@ -131,7 +131,7 @@ async function failureOf(
   }));
   const standing = [
     ...(isBack ? [] : standingLines(rollback ?? deployment, view, isByUrl && rollback === undefined)),
-    ...(isByUrl ? [CHECK_ADVICE] : []),
+    ...(isByUrl || deployment.services.some(({ release }) => release?.failedCheck) ? [CHECK_ADVICE] : []),
     ...(outcome === undefined ? [] : [view.inUsersWords(deployment, outcome)]),
     ...earlierDataLines([deployment], deployment.wayBack, session.command),
   ];

@@ -7,11 +7,19 @@ import {
   type TrafficReport,
 } from '../../../api/index.js';
 import type { Clock } from '../../../base/index.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import { enabledProxy } from '../model/index.js';
 import { noRequests, sumOf } from '../model/request-counts.js';
 import { siteStates } from '../model/site-states.js';
-import { answerText, isServerError, MAINTENANCE_STATUS, UNAVAILABLE, type Admission } from '../model/url-checks.js';
+import {
+  answerText,
+  isServerError,
+  MAINTENANCE_STATUS,
+  NO_ANSWER,
+  UNAVAILABLE,
+  type Admission,
+} from '../model/url-checks.js';
 import { addressIn } from './balancers.js';
 import { checkState, type Answer } from './site-rules.js';
 import { HISTORY_MINUTES, type Traffic } from './traffic.js';
@@ -27,7 +35,19 @@ const KEPT_MS = 15_000;
 /** The states of an admission, from the one that decides first. */
 const PRECEDENCE = ['failed', 'failing', 'pending', 'excused'] as const;
 
+const { SKIPPED, FAILED } = UrlCheck_State;
+
+const NOT_FOUND = 404;
+const ERROR = 500;
+
 const PASSED: Admission = { state: 'passed', answer: '' };
+const PENDING: Admission = { state: 'pending', answer: '' };
+
+/** A check since its first request. */
+interface Asked {
+  readonly sinceMs: number;
+  readonly answer: Answer | undefined;
+}
 
 interface TrafficDeps {
   readonly clock: Clock;
@@ -155,23 +175,32 @@ export class ReleaseTraffic {
   }
 
   #admissionAt(site: WatchedSite, task: Task, peer: Task): Admission {
-    const { sinceMs: startedMs, answer } = this.#ask(siteOfTask(site, task.id));
-    if (answer?.status === MAINTENANCE_STATUS) {
-      this.#closed.add(site.service.id);
-      return PASSED;
-    }
-    const wait = { spec: site.service.spec, hasWorked: true, wasFailing: false, startedMs };
-    const state = checkState(answer, { ...wait, nowMs: this.deps.clock.monotonicMs() });
-    if (state === UrlCheck_State.ANSWERED || state === UrlCheck_State.SKIPPED) return PASSED;
-    if (answer === undefined) return { state: 'pending', answer: '' };
-    const ofPeer = this.#ask(siteOfTask(site, peer.id)).answer;
-    if (isServerError(ofPeer?.status ?? 0)) return { state: 'excused', answer: '' };
-    const text = answerText({ url: site.target?.url ?? site.url, status: answer.status });
-    return { state: state === UrlCheck_State.FAILED ? 'failed' : 'failing', answer: text };
+    const { spec } = site.service;
+    const nowMs = this.deps.clock.monotonicMs();
+    const stateOf = ({ sinceMs, answer }: Asked): UrlCheck_State =>
+      checkState(answer, { spec, hasWorked: true, wasFailing: false, startedMs: sinceMs, nowMs });
+    const own = this.#ask(siteOfTask(site, task.id));
+    // On a busy node, the check of a task that hangs takes so long that its result gets lost.
+    const isLost = stateOf(own) === SKIPPED;
+    const status = isLost ? NO_ANSWER : own.answer?.status;
+    if (status === undefined) return PENDING;
+    if (status === MAINTENANCE_STATUS) this.#closed.add(site.service.id);
+    const isMissing = status === NOT_FOUND && sameProgram(task.spec, spec?.task);
+    if (status === MAINTENANCE_STATUS || !(isMissing || isServerError(status))) return PASSED;
+    const ofPeer = this.#ask(siteOfTask(site, peer.id));
+    const peerStatus = ofPeer.answer?.status ?? 0;
+    if (peerStatus === 0 && (isLost || isMissing)) return stateOf(ofPeer) === SKIPPED ? PASSED : PENDING;
+    // Many a service has no front page at all.
+    if (isMissing && peerStatus >= 400) return PASSED;
+    if (isServerError(peerStatus)) return { state: 'excused', answer: '' };
+    const askedMs = isLost ? nowMs : (own.answer?.askedMs ?? nowMs);
+    const answer = { status: Math.max(status, ERROR), askedMs, sinceMs: own.sinceMs, failures: 1 };
+    const text = answerText({ url: site.target?.url ?? site.url, status });
+    return { state: stateOf({ ...own, answer }) === FAILED ? 'failed' : 'failing', answer: text };
   }
 
   /** Requests a check that is due, and returns the last answer since the first request. */
-  #ask(check: WatchedSite): { readonly sinceMs: number; readonly answer: Answer | undefined } {
+  #ask(check: WatchedSite): Asked {
     const { clock, checker } = this.deps;
     const askedMs = clock.monotonicMs();
     const sinceMs = this.#checks.get(check.id)?.sinceMs ?? askedMs;
