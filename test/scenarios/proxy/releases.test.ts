@@ -333,6 +333,29 @@ it('gives a domain back to the service that a broken one with another name has r
   expect([images(), images('shop_www'), images('shop_worker')]).toEqual(['web:1', '', 'web:1']);
 });
 
+describe('another port in the label', () => {
+  const update = 'service update shop_web --label com.swarmkit.host=shop.test:8008';
+
+  it('is refused for the tasks that serve the site, until the outage is named', async () => {
+    const { run } = await begin();
+    const { code, err } = await run(update);
+    expect([code, err]).toEqual([1, expect.stringMatching(/shop.test[^]*from port 80 to 8008/)]);
+    expect(await run(`${update} ${/--lose \S+/.exec(err)?.[0]}`)).toMatchObject({ code: 0 });
+  });
+
+  it('is accepted with a new version', async () => {
+    const { run } = await begin();
+    expect(await run(`${update} --image web:2`)).toMatchObject({ code: 0 });
+  });
+
+  it('is accepted for a site that fails', async () => {
+    const { app, run, pass } = await begin();
+    app.ofOld = () => ({ status: 502 });
+    await pass(30_000);
+    expect(await run(`${update} --detach`)).toMatchObject({ code: 0 });
+  });
+});
+
 it('does not count maintenance pages', async () => {
   const { app, deploy, images, pass, release } = await begin();
   app.ofNew = () => ({ status: MAINTENANCE_STATUS });

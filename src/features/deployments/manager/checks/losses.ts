@@ -9,10 +9,11 @@ import { keepsRunning } from './left-volumes.js';
 import { lostPasswords } from './lost-passwords.js';
 import { replicaBackups } from './replica-backups.js';
 import { changedRepositoryPasswords } from './repository-passwords.js';
+import { movedPorts } from './routed-ports.js';
 
 const { SETTING, BACKUP } = DataLoss_Kind;
 
-/** Finds the passwords, domains and backup schedules that a stack or service has before a change, and lacks after it. */
+/** Finds the passwords, routes and backup schedules that a stack or service has before a change, and lacks after it. */
 export function losses(change: Change): readonly Problem[] {
   const { kind, stack, written } = change;
   const isOwn = (service: Service): boolean =>
@@ -58,7 +59,7 @@ export function losses(change: Change): readonly Problem[] {
       return problemWith(service, lossOfKind(BACKUP, `${volume}.backups`, text, 'to keep it, declare it as before'));
     });
   const backups = [...schedules, ...changedRepositoryPasswords(change), ...replicaBackups(change)];
-  return [...opened, ...passwords, ...domains, ...backups];
+  return [...opened, ...passwords, ...domains, ...movedPorts(change), ...backups];
 }
 
 function domainsOf({ spec }: Service): readonly string[] {
