@@ -97,7 +97,8 @@ export function releaseFailureText(release: Release): string {
 /** What is known about a release so far. Empty if it has not failed, and has no requests to tell of. */
 export function releaseText(release: Release): string {
   if (release.failure !== Release_Symptom.NO_SYMPTOM) return releaseFailureText(release);
-  if (!release.isRouted) return '';
+  const wasCutShort = release.step === Release_Step.OVER && release.watchedUntilMs === 0;
+  if (!release.isRouted || wasCutShort) return '';
   const requests = release.newVersion?.requests ?? 0;
   const verdict =
     requests < JUDGED_REQUESTS_MIN
