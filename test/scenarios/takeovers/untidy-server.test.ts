@@ -110,6 +110,26 @@ it.each([
   expect(prose).toMatch(/app0\/conf on w2 is no longer what app0-web-1 has at \/conf.*\/proc\/7\/root\/conf/);
 });
 
+it.each([
+  ['POSTGRES_PASSWORD', true],
+  ['POSTGRES_USER', true],
+  ['POSTGRES_INITDB_ARGS', false],
+])('stops nothing if an edit of %s since the start would lock the clients out: %s', async (variable, isRefused) => {
+  const withValue = (value: string): Checkout => {
+    const { file, tracked } = checkoutOf();
+    assert(file.services['db'] !== undefined);
+    const db = { ...file.services['db'], environment: { [variable]: value } };
+    return { tracked, file: { ...file, services: { ...file.services, db } } };
+  };
+  const { stopped, deploy } = await begin('well', withValue('first'));
+  expect((await deploy('--adopt --plan')).prose).not.toContain('--lose');
+  const { code, prose } = await deploy('--adopt', withValue('edited'));
+  expect([code, stopped.length === 0]).toEqual([Number(isRefused), isRefused]);
+  if (!isRefused) return;
+  expect(prose).toContain(`app0-db-1 has another value in ${variable}`);
+  expect((await deploy(`--adopt ${/--lose \S+/.exec(prose)?.[0]}`, withValue('edited'))).code).toBe(0);
+});
+
 it('prints at most three lines if a later deployment changes nothing', async () => {
   const { swarm, deploy } = await begin('well');
   swarm.hasRegistry = true;

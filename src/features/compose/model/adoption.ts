@@ -11,6 +11,8 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { isAnonymousName } from '../../../specs/kept-mounts.js';
+import { digestOfValue } from '../../adoption/model/digests.js';
+import { ACCOUNT } from '../../data/model/accounts.js';
 import { cleanPath, databaseAt, DATABASES, serverIn, withoutTag } from '../../data/model/index.js';
 import { digestOf, plainName } from '../../images/model/image-names.js';
 import { payloadMounts, writtenSource } from './adopted.js';
@@ -82,6 +84,7 @@ export function adoptionOf(
   const byService = Map.groupBy(matches, ({ namedService }) => namedService.name);
   const firsts = [...byService.values()].flatMap(([first]) => first ?? []);
   for (const matched of firsts) checkMounts(matched, remarks);
+  for (const matched of firsts.filter(isDatabase)) checkAccount(matched, node.hostname, remarks);
   for (const matched of matches) checkReplacedPaths(matched, node.hostname, remarks);
   const volumes = Object.entries(project.volumes ?? {}).flatMap(([key, { name: written }]) => {
     const isOfKey = ({ type, source }: Mount): boolean => type === 'volume' && source === key;
@@ -167,6 +170,30 @@ function checkMounts({ namedService, container }: MatchedContainer, remarks: Rem
     if (readOnly || type === 'tmpfs' || (written?.type ?? 'volume') === type) continue;
     const text = `${container.name} writes to ${source} at ${target}, which these files do not mount: ${SAME_FILES}`;
     remarks.refuse(`services.${namedService.name}.volumes`, text);
+  }
+}
+
+/**
+ * Refuses the takeover if the files give a database another password, user or name than its container has. The leader
+ * refuses that in later deployments, but has no earlier spec here. The stack would come up and reject its clients.
+ */
+function checkAccount(
+  { namedService, container, details }: MatchedContainer,
+  hostname: string,
+  remarks: Remarks,
+): void {
+  const { name, service, project } = namedService;
+  for (const [variable, digest] of Object.entries(details.variables)) {
+    const value = service.environment?.[variable];
+    const isReadOnce = DATABASES.some(({ firstStartVariables }) => firstStartVariables?.test(variable));
+    // An empty password is a loss of its own.
+    if (!isReadOnce || !ACCOUNT.test(variable) || !value || digestOfValue(value) === digest) continue;
+    const inspection = commandLine(argv`docker inspect --format ${'{{.Config.Env}}'} ${container.name}`);
+    remarks.lose(DataLoss_Kind.SETTING, {
+      name: `${project.name}_${name}.${variable}`,
+      text: `${container.name} has another value in ${variable}, which its database reads only at its first start, so it would reject its clients`,
+      remedy: `adopt with that value, and change it afterwards; to see it, run on ${hostname}: ${inspection}`,
+    });
   }
 }
 
