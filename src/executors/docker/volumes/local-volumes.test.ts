@@ -31,6 +31,8 @@ function begin(change: object = {}) {
   mkdirSync(`${root}/_data`);
   writeFileSync(`${root}/_data/row`, '');
   const containers: object[] = [];
+  /** The running containers that do not mount the volume by its name. */
+  const running: object[] = [];
   const deletions: EngineRequest[] = [];
   const answers: Record<string, unknown> = {
     '/volumes': { Volumes: [pg] },
@@ -47,12 +49,12 @@ function begin(change: object = {}) {
     localPath: async (path: string) => path,
     find: async (path: string) => answers[path],
     call: async ({ path, query }: EngineRequest) =>
-      path === '/containers/json' && query?.['all'] !== true ? [] : answers[path],
+      path === '/containers/json' && query?.['all'] !== true ? running : answers[path],
     callIfPresent: async (request: EngineRequest) => void deletions.push(request),
   };
   const addContainer = (State: string, Labels = {}) => containers.push({ Id: 'id', Names: ['/db'], State, Labels });
   const volumes = new EngineVolumes(engine as unknown as Engine, root);
-  return { root, engine, events, containers, deletions, addContainer, volumes };
+  return { root, engine, events, containers, running, deletions, addContainer, volumes };
 }
 
 it.each([
@@ -70,6 +72,29 @@ it.each([
   expect((await volumes.inspect('pg', NEVER))?.users).toEqual([{ name: 'db', ...user }]);
   expect(await volumes.stamps.usersOf('pg', NEVER)).toEqual([{ name: 'db', ...user }]);
   expect(deletions).toEqual([]);
+});
+
+it.each([
+  ['writes to its folder', { Source: '/srv/shop/uploads' }, {}, ['ftp']],
+  ['writes to a path in its folder', { Source: '/srv/shop/uploads/in' }, {}, ['ftp']],
+  ['only reads its folder', { Source: '/srv/shop/uploads', RW: false }, {}, []],
+  ['mounts the whole disk', { Source: '/' }, {}, []],
+  ['writes beside its folder', { Source: '/srv/shop/uploads2' }, {}, []],
+  ['is a task', { Source: '/srv/shop/uploads' }, { [TASK_NAME]: 'ftp' }, []],
+])('knows whether a container uses a volume by a bind mount: it %s', async (_, mount, Labels, names) => {
+  const { volumes, running } = begin({ Options: { device: '/srv/shop/uploads' }, Labels: { [DIRECTORY_LABEL]: '' } });
+  running.push({ Id: 'id', Names: ['/ftp'], State: 'running', Labels, Mounts: [{ Type: 'bind', RW: true, ...mount }] });
+  const users = names.map((name) => ({ name, isRunning: true, isTask: false }));
+  vi.spyOn(process, 'getuid').mockReturnValue(1000);
+  expect((await volumes.inspect('pg', NEVER))?.users).toEqual(users);
+  expect((await volumes.measure('pg', NEVER)).volume?.users).toEqual(users);
+});
+
+it('does not count the writers of a folder to which the volume is no longer bound', async () => {
+  const { volumes, running } = begin({ Labels: { [DIRECTORY_LABEL]: '/srv/uploads' } });
+  const Mounts = [{ Type: 'bind', Source: '/srv/uploads', RW: true }];
+  running.push({ Id: 'id', Names: ['/ftp'], State: 'running', Labels: {}, Mounts });
+  expect((await volumes.inspect('pg', NEVER))?.users).toEqual([]);
 });
 
 it('removes the container that a move has left, but not when it only measures', async () => {

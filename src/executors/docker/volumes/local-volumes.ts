@@ -11,6 +11,7 @@ import {
   Code,
   errorText,
   isSwarmError,
+  isWithin,
   LinkedController,
   NEVER,
   OneAtATime,
@@ -70,6 +71,7 @@ interface ListedContainer {
   readonly Names: readonly string[];
   readonly State: string;
   readonly Labels: Readonly<Record<string, string>>;
+  readonly Mounts?: readonly { readonly Type: string; readonly Source: string; readonly RW: boolean }[] | null;
 }
 
 /** The named volumes of a Docker Engine. */
@@ -115,12 +117,14 @@ export class EngineVolumes implements LocalVolumes {
     if (volume === undefined) return undefined;
     const containers = await this.#containersOf(name, signal);
     for (const { Id } of containers.filter(isOwn)) await this.removeContainer(Id, signal);
-    return stateOf(volume, containers);
+    return stateOf(volume, [...containers, ...(await this.#folderWriters(volume, signal))]);
   }
 
   async measure(name: string, signal: AbortSignal): Promise<Measurement> {
     const found = await this.engine.find<EngineVolume>(volumePath(name), signal);
-    const volume = found && stateOf(found, await this.#containersOf(name, signal));
+    const volume =
+      found &&
+      stateOf(found, [...(await this.#containersOf(name, signal)), ...(await this.#folderWriters(found, signal))]);
     const root = found && (await directoryOf(this.engine, found));
     const files = root === undefined ? {} : await measureVolume(root, signal);
     const canCopyLive = (found === undefined || root !== undefined) && (await this.#canCopyLive(signal));
@@ -389,6 +393,21 @@ export class EngineVolumes implements LocalVolumes {
     if (!this.engine.sharedFiles) return;
     const directory = `${this.engine.dataDir}/volumes`;
     await promisify(execFile)('sync', existsSync(directory) ? ['-f', directory] : [], { signal });
+  }
+
+  /**
+   * The running plain containers that write to the volume's folder by a bind mount, which the engine does not count as a
+   * use. A mount above the folder does not count, because monitoring and backup programs mount whole disks.
+   */
+  async #folderWriters(volume: EngineVolume, signal: AbortSignal): Promise<readonly ListedContainer[]> {
+    const folder = isPlain(volume) ? volume.Options?.['device'] : undefined;
+    if (folder === undefined) return [];
+    const running = await this.engine.call<ListedContainer[]>({ method: 'GET', path: '/containers/json' }, signal);
+    return running.filter(
+      (container) =>
+        !userOf(container).isTask &&
+        container.Mounts?.some(({ Type, Source, RW }) => Type === 'bind' && RW && isWithin(Source, folder)),
+    );
   }
 
   /**
