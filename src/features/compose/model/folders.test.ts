@@ -55,7 +55,7 @@ interface Trial {
   readonly tracked?: readonly string[];
   readonly settings?: unknown;
   readonly deployTarget?: Partial<DeployTarget>;
-  readonly engine?: Partial<FolderFacts['engine']>;
+  readonly engine?: Partial<FolderFacts['engine']> | ((directory: string) => Partial<FolderFacts['engine']>);
   readonly formerCopies?: FolderFacts['formerCopies'];
 }
 
@@ -96,7 +96,11 @@ function tried({ mounts, files = {}, tracked, settings, deployTarget: given, eng
   checkLinkedFolders(written, facts, remarks);
   const { project, bound } = withFolders(
     written,
-    { ...facts, formerCopies, engine: { volumes: [], containers: [], ...engine } },
+    {
+      ...facts,
+      formerCopies,
+      engine: { volumes: [], containers: [], ...(typeof engine === 'function' ? engine(directory) : engine) },
+    },
     remarks,
   );
   const shown = mapValues(project.services, ({ volumes = [] }) =>
@@ -245,6 +249,21 @@ describe('a folder that the manager has', () => {
     });
     expect([shown['app'], project.secrets, notes]).toEqual([['folder.data /data'], {}, '']);
     expect(bound).toEqual([{ volume: 'shop_folder.data', directory: `${directory}/data`, isHere: true }]);
+  });
+
+  it.each([
+    ['is still there', { 'data/a': 'a' }, []],
+    ['is gone, as after a fresh clone in its place', {}, ['./data']],
+  ])('starts empty only if that loss is named: it %s', (_, files, losses) => {
+    const { remarks, obstacles } = tried({
+      mounts,
+      files,
+      deployTarget: { isRemote: false },
+      engine: (directory) => ({
+        volumes: [{ Name: 'shop_folder.data', Driver: 'local', Options: { device: `${directory}/data` } }],
+      }),
+    });
+    expect([remarks.losses.map(({ loss }) => loss.name), obstacles]).toEqual([losses, '']);
   });
 
   it.each([true, false])('stays the bind mount of a stack file, from any checkout (remote: %s)', (isRemote) => {

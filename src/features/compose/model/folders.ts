@@ -205,9 +205,19 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
   const { nodeId = deployTarget.nodeId } = deployTarget.records.find((record) => record.volume === volume) ?? {};
   if (device === undefined || nodeId !== deployTarget.nodeId) return undefined;
   const { from = HERE } = settings.get(source) ?? {};
+  const isMissing = deployTarget.isRemote !== true && !checkout.exists(device);
+  if (isMissing && device === source) {
+    // The deployment would create it, as Compose does. The standby copy would then lose the files too.
+    remarks.lose(DataLoss_Kind.DATA, {
+      name: writtenPath(path),
+      text: `${device} has had the files of ${volume}, and is gone, so the services would start with an empty folder`,
+      remedy: 'move it back, or link that path to its new place',
+      source,
+    });
+  }
   const isLinked = deployTarget.isRemote !== true && checkout.isSamePlace(device, source);
   if (isLinked && (from === HERE || checkout.isSamePlace(device, from))) return source;
-  const isGone = deployTarget.isRemote !== true && !checkout.exists(device) && device !== source;
+  const isGone = isMissing && device !== source;
   if (isGone || ![HERE, device].includes(from)) {
     const remedy = `for another directory, ${rebindingSteps(volume)}`;
     const text = isGone
