@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
@@ -88,6 +88,21 @@ it.each([
   vi.spyOn(process, 'getuid').mockReturnValue(1000);
   expect((await volumes.inspect('pg', NEVER))?.users).toEqual(users);
   expect((await volumes.measure('pg', NEVER)).volume?.users).toEqual(users);
+});
+
+it.each([
+  ['the container', 'real', 'link/in'],
+  ['the volume', 'link', 'real/in'],
+])('counts a writer of its folder if %s has the path through a link', async (_, device, source) => {
+  const Options = { device: '' };
+  const { root, engine, volumes, running } = begin({ Options, Labels: { [DIRECTORY_LABEL]: '' } });
+  Object.assign(engine, { sharedFiles: true });
+  mkdirSync(`${root}/real/in`, { recursive: true });
+  symlinkSync('real', `${root}/link`);
+  Options.device = `${root}/${device}`;
+  const Mounts = [{ Type: 'bind', Source: `${root}/${source}`, RW: true }];
+  running.push({ Id: 'id', Names: ['/ftp'], State: 'running', Labels: {}, Mounts });
+  expect((await volumes.inspect('pg', NEVER))?.users).toEqual([{ name: 'ftp', isRunning: true, isTask: false }]);
 });
 
 it('does not count the writers of a folder to which the volume is no longer bound', async () => {

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { constants, existsSync } from 'node:fs';
-import { access, mkdir } from 'node:fs/promises';
+import { access, mkdir, realpath } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -403,11 +403,19 @@ export class EngineVolumes implements LocalVolumes {
     const folder = isPlain(volume) ? volume.Options?.['device'] : undefined;
     if (folder === undefined) return [];
     const running = await this.engine.call<ListedContainer[]>({ method: 'GET', path: '/containers/json' }, signal);
-    return running.filter(
-      (container) =>
-        !userOf(container).isTask &&
-        container.Mounts?.some(({ Type, Source, RW }) => Type === 'bind' && RW && isWithin(Source, folder)),
-    );
+    const realFolder = await this.#withoutLinks(folder);
+    const writers: ListedContainer[] = [];
+    for (const container of running.filter((one) => !userOf(one).isTask)) {
+      const binds = container.Mounts?.filter(({ Type, RW }) => Type === 'bind' && RW) ?? [];
+      const sources = await Promise.all(binds.map(({ Source }) => this.#withoutLinks(Source)));
+      if (sources.some((source) => isWithin(source, realFolder))) writers.push(container);
+    }
+    return writers;
+  }
+
+  /** A path of the engine that this process cannot follow stays as it is. */
+  async #withoutLinks(path: string): Promise<string> {
+    return this.engine.sharedFiles ? realpath(path).catch(() => path) : path;
   }
 
   /**
