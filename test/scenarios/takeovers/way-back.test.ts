@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 
 import { Code, SwarmError } from '../../../src/base/index.js';
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { stackFile } from '../copies/project.js';
 import { checkoutOf, SERVER_DIRECTORY } from './project.js';
 import { ComposeSwarm } from './swarm.js';
@@ -44,12 +45,15 @@ it('deletes an outdated copy that nobody has written to', async () => {
   expect(asides()).toEqual([]);
 });
 
-it('sets a copy aside that Compose has written to after the move', async () => {
+it('sets a copy aside that Compose has written to after the move, once that loss is named', async () => {
   const { swarm, pg, asides, moveAway } = await begin();
   await moveAway();
   await swarm.succeed('stack rm shop');
   pg()?.files.push('newer row');
-  const said = await swarm.succeed(BACK);
+  const refused = await swarm.run(`${BACK} --lose other@000000`);
+  expect([refused.code, asides()]).toEqual([1, []]);
+  expect(refused.text).toContain('swarmctl task cp');
+  const said = await swarm.succeed(`${BACK} --lose ${printedIds(refused.text)}`);
   expect(said).toContain('move volume app0_pg to w2, and set the copy there aside');
   expect(said).toContain('warning: app0_pg on w2 has what something outside the swarm has written after a move');
   expect(said).toMatch(/the replaced files are kept in volume app0_pg.swarmkit-old-\S+ on w2/);

@@ -1,6 +1,13 @@
 import { posix } from 'node:path';
 
-import { CopyStanding, DataLoss_Fate, DataLoss_Kind, type DataLoss, type HandbackPlan } from '../../../api/index.js';
+import {
+  CopyCause,
+  CopyStanding,
+  DataLoss_Fate,
+  DataLoss_Kind,
+  type DataLoss,
+  type HandbackPlan,
+} from '../../../api/index.js';
 import { argv, commandLine, errorText, isSwarmError } from '../../../base/index.js';
 import { lossOfKind, withLossId } from '../../../specs/losses.js';
 import { FULL_SEARCH } from '../../data/manager/copy-finder.js';
@@ -52,7 +59,7 @@ export async function withCopiesChecked(
   );
   const losses = [
     ...plan.losses,
-    ...lossesOfCopies(inTheWay, () => ({ fate: DataLoss_Fate.SET_ASIDE, outcome: 'will be set aside' })),
+    ...lossesOfCopies(inTheWay, setAside),
     ...lossesOfUnrecorded(elsewhere, nodeId),
     ...lossesOfCopies(unseen, () => leftBehind('Compose starts without them unless you copy them')),
   ];
@@ -67,6 +74,14 @@ function lossesOfUnrecorded(copies: readonly KnownCopy[], projectNodeId: string)
   if (projectNodeId !== '') return lossesOfCopies(copies, () => leftBehind('stays there unused'));
   const losses = lossesOfCopies(copies, () => leftBehind('stays there unused unless you start Compose on that node'));
   return losses.map((loss) => ({ ...loss, isUncertain: true }));
+}
+
+/** What was written after the move has never been served, and no earlier request has given it up. */
+function setAside({ departure, hostname }: KnownCopy): Consequence {
+  const consequence = { fate: DataLoss_Fate.SET_ASIDE, outcome: 'will be set aside' };
+  if (departure?.cause !== CopyCause.OTHER_WRITER) return consequence;
+  const text = `to keep that, first copy it from ${hostname} into a task with swarmctl task cp`;
+  return { ...consequence, advice: { text, command: '' }, request: 'handback' };
 }
 
 function leftBehind(outcome: string): Consequence {
