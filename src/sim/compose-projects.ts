@@ -12,6 +12,7 @@ import {
 } from '../api/index.js';
 import { NEVER, refusal, sleep, type Clock } from '../base/index.js';
 import { troubleOf } from '../features/adoption/model/container-trouble.js';
+import { likeliestDataFirst } from '../features/adoption/model/data-files.js';
 import { digestOfValue } from '../features/adoption/model/digests.js';
 import { isDiscarded, pathsToDiscard } from '../features/adoption/model/discarded-files.js';
 import { writtenDirectories } from '../features/adoption/model/written-directories.js';
@@ -189,10 +190,11 @@ function detailsOf(container: ComposeContainer, isPulled: boolean, nowMs: number
     variables: Object.fromEntries(variables),
     hasImageCommand: true,
     writtenDirectories: writtenDirectories(container.files),
+    // A simulated program writes nothing while it starts.
+    dataFiles: likeliestDataFirst(container.files).slice(0, 1),
     ownFiles: {
       filesBytes: container.files.reduce((sum, path) => sum + bytesOf(path), 0),
       logBytes: container.log.join().length,
-      keepsSmallFiles: true,
       discardablePaths: discardablePaths(container),
     },
   });

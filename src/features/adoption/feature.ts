@@ -9,6 +9,7 @@ export const adoption: Omit<Feature, 'labels'> = {
       compareProject,
       readEnvFiles,
       findInnerMounts,
+      readFileHashes,
       getTakeover,
       prepareTakeover,
       reportProject,
@@ -16,7 +17,7 @@ export const adoption: Omit<Feature, 'labels'> = {
     return [
       {
         service: Adoptions,
-        reads: [inspectProject, compareProject, readEnvFiles, findInnerMounts, getTakeover],
+        reads: [inspectProject, compareProject, readEnvFiles, findInnerMounts, readFileHashes, getTakeover],
         repeatable: [prepareTakeover, reportProject],
       },
       { service: Handbacks, reads: [Handbacks.method.planHandback], freshChanges: [Handbacks.method.finishHandback] },

@@ -58,6 +58,7 @@ export interface ContainerInspect {
   readonly Id: string;
   /** With a leading slash. */
   readonly Name?: string;
+  readonly Created?: string;
   readonly RestartCount?: number;
   readonly State: {
     readonly Status: 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';

@@ -21,7 +21,7 @@ import { withContext, type DockerCommand, type Environment } from '../../feature
 import type { FoundFile } from '../../features/compose/model/project-disk.js';
 import type { ImageSource } from '../../features/images/client/image-source.js';
 import { DockerClient } from '../docker-client/index.js';
-import { deletedIn, ignoredIn, trackedIn } from '../local-files/git.js';
+import { deletedIn, ignoredIn, trackedIn, versionsIn } from '../local-files/git.js';
 import { treeAt } from '../local-files/tree.js';
 import { CarriedEngine } from './carried-engine.js';
 import { DockerRelay } from './docker-relay.js';
@@ -68,11 +68,13 @@ export function processDocker(memory = '/dev/shm'): DockerCommand {
       },
       exists: existsSync,
       realPath: (path) => (existsSync(path) ? realpathSync(path) : path),
+      createdMs: (path) => statSync(path, { throwIfNoEntry: false })?.birthtimeMs || undefined,
       filesAt,
       treeAt,
       trackedIn,
       ignoredIn,
       deletedIn,
+      versionsIn,
       makeDirectory: (path) => void mkdirSync(path, { recursive: true }),
       [Symbol.dispose]: giveBack,
     };

@@ -1,11 +1,13 @@
 import { execSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
 import { beforeAll, expect, it } from 'vitest';
 
 import { needsProgram } from '../../base/needs.test-helper.js';
-import { deletedIn, ignoredIn, trackedIn } from './git.js';
+import { hashesOfFiles } from '../../features/adoption/model/digests.js';
+import { deletedIn, ignoredIn, trackedIn, versionsIn } from './git.js';
+import { treeAt } from './tree.js';
 
 let project: string;
 
@@ -15,7 +17,7 @@ beforeAll(() => {
   const commit = 'git -c user.name=a -c user.email=a@b -c commit.gpgsign=false commit -qm a';
   const script = `set -e; git init -q repository; cd repository; mkdir -p project/conf project/old; cd project
     touch 'conf/ü b' conf/first conf/second conf/third old/last 'a[1]' a1; printf 'certs/\\n*.key\\n' >.gitignore
-    git add .; ${commit}; git rm -q conf/first old/last; ${commit}; git rm -q conf/second; ${commit}; git rm -q conf/third`;
+    echo 1 >rates; git add .; ${commit}; echo 2 >rates; git add rates; git rm -q conf/first old/last; ${commit}; git rm -q conf/second; ${commit}; git rm -q conf/third`;
   execSync(script, { cwd: base });
   return () => rmSync(base, { recursive: true });
 });
@@ -34,4 +36,13 @@ it('tells which missing files are ignored', needsProgram('git'), () => {
 it('tells which files were deleted, also with their folder', needsProgram('git'), () => {
   expect(deletedIn(`${project}/conf`)).toEqual(new Set(['first', 'second', 'third']));
   expect(deletedIn(`${project}/old`)).toEqual(new Set(['last']));
+});
+
+it('knows the contents that a file has had by the hashes that a node sends', needsProgram('git'), () => {
+  const path = `${project}/rates`;
+  const isKnown = (text: string) => {
+    writeFileSync(path, text);
+    return versionsIn(path).has(hashesOfFiles((isLeftOut) => treeAt(path, isLeftOut))?.get('') ?? '');
+  };
+  expect(['1\n', '2\n', '3\n'].map(isKnown)).toEqual([true, true, false]);
 });

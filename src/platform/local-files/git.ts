@@ -20,17 +20,28 @@ export function deletedIn(root: string): ReadonlySet<string> {
   return new Set([...committed, ...(pathsFrom(root, ['diff', ...DELETIONS, 'HEAD']) ?? [])]);
 }
 
+export function versionsIn(root: string): ReadonlySet<string> {
+  const changes = ask(root, ['log', '--format=', '--no-show-signature', '--raw', '--no-abbrev', '--no-renames', '-m']);
+  return new Set(changes?.stdout.match(/\b[\da-f]{40}\b/g));
+}
+
+function pathsFrom(root: string, args: readonly string[], asked?: readonly string[]): ReadonlySet<string> | undefined {
+  const answer = ask(root, args, asked);
+  if (answer === undefined) return undefined;
+  const { stdout, cwd } = answer;
+  return new Set(stdout.split('\0').flatMap((path) => (path === '' ? [] : relative(root, join(cwd, path)))));
+}
+
 /**
  * Asks git about a file or folder, which need not exist. Undefined if git fails.
  * @param asked paths below it for standard input.
  */
-function pathsFrom(root: string, args: readonly string[], asked?: readonly string[]): ReadonlySet<string> | undefined {
+function ask(root: string, args: readonly string[], asked?: readonly string[]) {
   let cwd = root;
   while (!existsSync(`${cwd}/.`) && cwd !== dirname(cwd)) cwd = dirname(cwd);
   const below = relative(cwd, root) || '.';
   const input = asked?.map((path) => `./${join(below, path)}\0`).join('') ?? '';
   const words = asked === undefined ? ['--literal-pathspecs', ...args, '--', below] : args;
   const { status, stdout } = spawnSync('git', words, { cwd, input, encoding: 'utf8', maxBuffer: LIST_BYTES_MAX });
-  if (status !== 0) return undefined;
-  return new Set(stdout.split('\0').flatMap((path) => (path === '' ? [] : relative(root, join(cwd, path)))));
+  return status === 0 ? { stdout, cwd } : undefined;
 }

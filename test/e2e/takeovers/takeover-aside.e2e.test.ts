@@ -15,7 +15,12 @@ import { SWARMCTL } from '../../support/lab/swarmctl.js';
 import { HEAVY } from '../../support/runner/time-limits.js';
 import { waitForPage } from '../../support/proxy/visitors.js';
 
-const ADOPT = 'swarmctl stack deploy app --adopt --yes';
+const PLAIN = 'swarmctl stack deploy app --adopt --yes';
+
+/** Names the losses that the plan asks for, because `web` has a database outside its volumes. */
+const accepting = (command: string) =>
+  `${command} $(${command} --plan 2>&1 | grep -o -e '--lose [^ ]*@[0-9a-f]*' | tail -1)`;
+const ADOPT = accepting(PLAIN);
 
 /** `web` reads all files of its folder, as nginx does. It is healthy unless the test holds it back. */
 const PROJECT = {
@@ -100,6 +105,15 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       );
     }, STEP_TIMEOUT_MS);
 
+    step('stops nothing for a container with a database outside its volumes', async () => {
+      const told = await shell(checkout, `export COLUMNS=999; git add .; ${PLAIN}`, 1);
+      expect(told).toContain('app-web-1 has data outside its volumes, such as /srv/ledger/db.sqlite3');
+      expect(told).not.toContain('app-cache-1 has data');
+      const copy = /docker cp .* tar -x/.exec(told)?.[0].replace('sudo ', '');
+      expect(await shell(home, `${copy}; wc -l ledger/db.sqlite3`)).toMatch(/^101 /);
+      await untilServed();
+    });
+
     step('takes a broken new file out of the folder, and Compose serves again', async () => {
       const before = await shell(server, FOLDER);
       await writeFiles(checkout, { 'conf.d/new.conf': 'no-such-directive', 'conf.d/more/deep.conf': 'true' });
@@ -176,7 +190,7 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       );
       const told = await shell(
         wiki,
-        'export COLUMNS=999; swarmctl stack deploy wiki --adopt --yes --large-files discard',
+        `export COLUMNS=999; ${accepting('swarmctl stack deploy wiki --adopt --yes --large-files discard')}`,
       );
       expect(told).toMatch(/warning: wiki-web-1: .* \/srv\/ledger\/thumbnails is DISCARDED.*stopping .*wiki/s);
       await eventually(async () => expect(await shell(wiki, 'docker compose ps --all --quiet')).toBe(''), HEAVY);

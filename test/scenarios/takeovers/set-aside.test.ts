@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 
+import { PRINTED } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import { isAsideName } from '../../../src/features/data/model/index.js';
 import { BROKEN_CONF, checkoutOf, CRASHING_TAG, SERVER_DIRECTORY } from './project.js';
 import { ComposeSwarm } from './swarm.js';
@@ -21,11 +22,22 @@ async function begin(files = ['/srv/ledger/db.sqlite3']) {
   return {
     swarm,
     localVolumes,
-    adopt: (checkout = checkoutOf()) => `stack deploy app0 --adopt --yes --file ${swarm.checkOut(checkout)}`,
+    adopt: (checkout = checkoutOf()) =>
+      `stack deploy app0 --adopt --yes --lose ${PRINTED} --file ${swarm.checkOut(checkout)}`,
     states: () => [...swarm.compose(NODE).containers.values()].map(({ state }) => state),
     oldCopies: () => [...localVolumes.volumes].flatMap(([name, volume]) => (isAsideName(name) ? [volume.files] : [])),
   };
 }
+
+it.each([
+  ['data', '/srv/ledger/db.sqlite3', 1, ['running', 'running']],
+  ['a cache', '/srv/cache/page', 0, []],
+])('needs a loss to be named only for data outside the volumes: %s', async (_, file, code, left) => {
+  const { swarm, states } = await begin([file]);
+  const outcome = await swarm.run(`stack deploy app0 --adopt --yes --file ${swarm.checkOut(checkoutOf())}`);
+  expect([outcome.code, states()]).toEqual([code, left]);
+  expect(outcome.text.includes('docker cp app0-web-1:/srv/ledger -')).toBe(code === 1);
+});
 
 it('says in the plan and in the result where the files and the log are', async () => {
   const { swarm, adopt, states, oldCopies } = await begin();

@@ -19,7 +19,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, cutAt, refusal } from '../../../base/index.js';
 import { troubleOf } from '../../../features/adoption/model/container-trouble.js';
-import { digestOfFiles, digestOfValue } from '../../../features/adoption/model/digests.js';
+import { digestOfFiles, digestOfValue, hashesOfFiles } from '../../../features/adoption/model/digests.js';
 import { ADOPTED_DIRECTORY, DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import {
   composeContainerOf,
@@ -100,6 +100,17 @@ export class EngineProjects implements ComposeProjects {
       if (local !== undefined) found.push(...(await mountsBelow(local)).map((path) => directory + path));
     }
     return found;
+  }
+
+  async hashFiles(paths: readonly string[]): Promise<Record<string, string>> {
+    const hashes: Record<string, string> = {};
+    for (const path of paths) {
+      const local = KERNEL_PATH.test(path) ? undefined : await this.engine.localPath(path);
+      if (local === undefined) continue;
+      const listed = hashesOfFiles((isLeftOut) => treeAt(local, isLeftOut)) ?? new Map([['', '']]);
+      for (const [below, hash] of listed) hashes[posix.join(path, below)] = hash;
+    }
+    return hashes;
   }
 
   async save(project: string, signal: AbortSignal): Promise<SavedProject> {
@@ -218,7 +229,7 @@ export class EngineProjects implements ComposeProjects {
         (bindings ?? []).map(({ HostIp, HostPort }) => ({ address: HostIp ?? '', mapping: `${HostPort}:${target}` })),
       ),
       ...(await describeOwnFiles(this.engine, container.id, signal)),
-      ...(await this.#boundFiles(container)),
+      ...(await this.#boundFiles(container, inspected)),
     });
   }
 
@@ -238,17 +249,23 @@ export class EngineProjects implements ComposeProjects {
     return Promise.all(composeFiles.map(async (path) => ({ path, isMissing: await isMissing(path) })));
   }
 
-  async #boundFiles({ mounts }: ComposeContainer): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets'>> {
+  async #boundFiles(
+    { mounts }: ComposeContainer,
+    { State }: Inspected,
+  ): Promise<Pick<ContainerDetails, 'fileDigests' | 'fileTargets' | 'editedTargets'>> {
     const fileDigests: Record<string, string> = {};
     const fileTargets: string[] = [];
+    const editedTargets: string[] = [];
     for (const { type, source, target, readOnly } of mounts) {
       const path = type === 'bind' && !KERNEL_PATH.test(source) ? await this.engine.localPath(source) : undefined;
       if (path === undefined) continue;
-      if (!(await stat(path)).isDirectory()) fileTargets.push(target);
+      const facts = await stat(path);
+      if (!facts.isDirectory()) fileTargets.push(target);
+      if (readOnly && facts.isFile() && facts.mtimeMs > Date.parse(State.StartedAt ?? '')) editedTargets.push(target);
       const digest = readOnly ? digestOfFiles((isLeftOut) => treeAt(path, isLeftOut)) : undefined;
       if (digest !== undefined) fileDigests[target] = digest;
     }
-    return { fileDigests, fileTargets };
+    return { fileDigests, fileTargets, editedTargets };
   }
 }
 

@@ -1,9 +1,11 @@
+import { posix } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 
 import type { ContainerAside, LocalVolumes } from '../../../agent/exec/index.js';
 import { create, OwnFilesSchema, type ContainerDetails } from '../../../api/index.js';
 import { argv, commandLine, errorText, humanSize, isSwarmError, NEVER, refusal } from '../../../base/index.js';
+import { isData, likeliestDataFirst } from '../../../features/adoption/model/data-files.js';
 import {
   isDiscarded,
   pathsToDiscard,
@@ -57,7 +59,7 @@ interface AsideDeps {
   readonly signal: AbortSignal;
 }
 
-interface Container extends LoggingContainer, Pick<ContainerInspect, 'Name' | 'State'> {
+interface Container extends LoggingContainer, Pick<ContainerInspect, 'Name' | 'Created' | 'State'> {
   readonly Mounts?: readonly { readonly Destination: string }[] | null;
 }
 
@@ -69,9 +71,10 @@ export async function describeOwnFiles(
   engine: Engine,
   id: string,
   signal: AbortSignal,
-): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'writtenFiles' | 'ownFiles'>> {
+): Promise<Pick<ContainerDetails, 'writtenDirectories' | 'writtenFiles' | 'dataFiles' | 'ownFiles'>> {
   const container = await findIntact(engine, id, signal);
-  if (container === undefined) return { writtenDirectories: [], writtenFiles: [], ownFiles: create(OwnFilesSchema) };
+  if (container === undefined)
+    return { writtenDirectories: [], writtenFiles: [], dataFiles: [], ownFiles: create(OwnFilesSchema) };
   const changes = await changesOf(engine, id, signal).catch(unknownAfter(signal));
   const written = writtenOutside(changes ?? [], targetsOf(container));
   const files = await lastingFiles(engine, id, written, signal);
@@ -87,12 +90,28 @@ export async function describeOwnFiles(
     filesBytes: toldBytes ?? totalOf(measured),
     isSizeUnknown: toldBytes === undefined && !isMeasurable,
     isListUnknown: changes === undefined,
-    keepsSmallFiles: true,
     discardablePaths: [...pathsToDiscard(measured)],
     logBytes: await logSize(engine, container, signal),
     freeBytes: await freeSpace(engine),
   });
-  return { writtenDirectories: writtenDirectories(files), writtenFiles: firstFilesOf(files), ownFiles };
+  const dataFiles = await dataAmong(files, container, { engine, id, signal });
+  return { writtenDirectories: writtenDirectories(files), writtenFiles: firstFilesOf(files), dataFiles, ownFiles };
+}
+
+/** One file with data from each directory that has some. Each file costs a request, so only the first ones are tried. */
+async function dataAmong(
+  files: readonly string[],
+  { Created = '', State: { StartedAt = '' } }: Container,
+  { engine, id, signal }: { readonly engine: Engine; readonly id: string; readonly signal: AbortSignal },
+): Promise<string[]> {
+  const starts = { createdMs: Date.parse(Created), startedMs: Date.parse(StartedAt) };
+  const byDirectory = new Map<string, string>();
+  for (const path of firstFilesOf(likeliestDataFirst(files))) {
+    if (byDirectory.has(posix.dirname(path))) continue;
+    const stat = await statOf(engine, id, path, signal);
+    if (stat?.isDirectory === false && isData({ ...stat, path }, starts)) byDirectory.set(posix.dirname(path), path);
+  }
+  return [...byDirectory.values()];
 }
 
 /** Whether a container has files outside its mounts that programs do not create again at each start. */
@@ -268,14 +287,14 @@ async function statOf(
   id: string,
   path: string,
   signal: AbortSignal,
-): Promise<{ readonly isDirectory: boolean; readonly bytes: number } | undefined> {
+): Promise<{ readonly isDirectory: boolean; readonly bytes: number; readonly changedMs: number } | undefined> {
   try {
     const request = { method: 'HEAD', path: `${containerPath(id)}/archive`, query: { path } } as const;
     const { headers, chunks } = await engine.client.response(request, signal);
     await lengthOf(chunks);
     const answer = Buffer.from(String(headers['x-docker-container-path-stat']), 'base64').toString();
-    const { mode, size } = JSON.parse(answer) as { readonly mode: number; readonly size: number };
-    return { isDirectory: mode >= DIRECTORY_MODE, bytes: size };
+    const { mode, size, mtime } = JSON.parse(answer) as { mode: number; size: number; mtime: string };
+    return { isDirectory: mode >= DIRECTORY_MODE, bytes: size, changedMs: Date.parse(mtime) };
   } catch {
     signal.throwIfAborted();
     return undefined;

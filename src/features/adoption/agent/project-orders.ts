@@ -42,7 +42,15 @@ type Container = SavedProject_Container;
 type Result = Partial<
   Pick<
     ProjectReport,
-    'containers' | 'differences' | 'saved' | 'missing' | 'resumption' | 'oldCopies' | 'envFiles' | 'innerMounts'
+    | 'containers'
+    | 'differences'
+    | 'saved'
+    | 'missing'
+    | 'resumption'
+    | 'oldCopies'
+    | 'envFiles'
+    | 'innerMounts'
+    | 'fileHashes'
   >
 >;
 
@@ -93,6 +101,8 @@ export class ProjectOrders {
         return { envFiles: await projects.envFiles(action.value.project, action.value.path, signal) };
       case 'findMounts':
         return { innerMounts: (await projects.innerMounts?.(action.value.directories)) ?? [] };
+      case 'hash':
+        return { fileHashes: (await projects.hashFiles?.(action.value.paths)) ?? {} };
       case 'save':
         return { saved: await this.#save(action.value, signal) };
       case 'bind':

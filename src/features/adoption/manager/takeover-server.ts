@@ -68,6 +68,7 @@ export class TakeoverServer implements Component {
       readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
       findInnerMounts: (request, { signal }) =>
         this.#nodes.ask(request, { case: 'findMounts', value: request }, signal),
+      readFileHashes: (request, { signal }) => this.#nodes.ask(request, { case: 'hash', value: request }, signal),
       prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
         for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
         if (folders.length > 0) await this.#nodes.ask({ nodeId }, { case: 'bind', value: { folders } }, signal);

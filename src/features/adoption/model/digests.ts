@@ -15,6 +15,12 @@ interface Entry {
   read(): Uint8Array;
 }
 
+/**
+ * Lists a mount's files. It must skip each path for which `isLeftOut` returns true: `.git`, and everything after
+ * `ENTRIES_MAX` entries.
+ */
+type Listing = (isLeftOut: (path: string) => boolean) => readonly Entry[];
+
 /** The SHA-256 digest of a value, in hexadecimal. */
 export function digestOfValue(value: string): string {
   return createHash('sha256').update(value).digest('hex');
@@ -23,14 +29,10 @@ export function digestOfValue(value: string): string {
 /**
  * One digest of the paths and contents of a mount's files. Undefined if they are missing, unreadable, too many or too
  * large.
- * @param list lists the mount's files. It gets the predicate `isLeftOut`, and must skip each path for which that
- * returns true. The predicate leaves out `.git`, and everything after `ENTRIES_MAX` entries.
  */
-export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => readonly Entry[]): string | undefined {
-  let count = 0;
-  const entries = list((path) => /(^|\/)\.git$/.test(path) || ++count > ENTRIES_MAX);
-  const isTooLarge = count > ENTRIES_MAX || entries.reduce((sum, { size }) => sum + size, 0) > BYTES_MAX;
-  if (entries.length === 0 || isTooLarge || entries.some(({ kind }) => kind === 'unreadable')) return undefined;
+export function digestOfFiles(list: Listing): string | undefined {
+  const entries = readableEntries(list);
+  if (entries === undefined || entries.length === 0) return undefined;
   const hash = createHash('sha256');
   for (const file of entries.toSorted((a, b) => compareTexts(a.path, b.path))) {
     if (file.kind === 'folder') continue;
@@ -38,4 +40,22 @@ export function digestOfFiles(list: (isLeftOut: (path: string) => boolean) => re
     if (file.size > 0) hash.update(file.read());
   }
   return hash.digest('hex');
+}
+
+/** The id that git gives each file that has content, by its path. Undefined if they are unreadable, too many or too large. */
+export function hashesOfFiles(list: Listing): ReadonlyMap<string, string> | undefined {
+  const files = readableEntries(list)?.filter(({ size }) => size > 0);
+  return files && new Map(files.map((file) => [file.path, blobId(file.read())]));
+}
+
+/** Source: Pro Git, "Git Objects". */
+function blobId(content: Uint8Array): string {
+  return createHash('sha1').update(`blob ${content.length}\0`).update(content).digest('hex');
+}
+
+function readableEntries(list: Listing): readonly Entry[] | undefined {
+  let count = 0;
+  const entries = list((path) => /(^|\/)\.git$/.test(path) || ++count > ENTRIES_MAX);
+  const isTooLarge = count > ENTRIES_MAX || entries.reduce((sum, { size }) => sum + size, 0) > BYTES_MAX;
+  return isTooLarge || entries.some(({ kind }) => kind === 'unreadable') ? undefined : entries;
 }

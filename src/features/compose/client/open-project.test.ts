@@ -21,7 +21,7 @@ import { bindService } from '../../../rpc/index.js';
 import { SeededRandom } from '../../../sim/index.js';
 import { CRON_LABEL } from '../../../specs/labels.js';
 import { adoptedProjects } from '../../adoption/model/adopted-projects.js';
-import { digestOfFiles, digestOfValue } from '../../adoption/model/digests.js';
+import { digestOfFiles, digestOfValue, hashesOfFiles } from '../../adoption/model/digests.js';
 import { BACKUP_OF_LABEL } from '../../backups/model/index.js';
 import { putDataRecord } from '../../data/model/index.js';
 import { variablesService } from '../../variables/manager/service.js';
@@ -47,6 +47,9 @@ let nodes: Record<'alpha' | 'beta' | 'gamma', OnNode>;
 let allProfiles: object | undefined;
 /** The files of the checkout, by the path that is mounted. */
 let trees: Record<string, (typeof KEY)[]>;
+/** Git's ids of the files that a node has, by path, and of those that the checkout's commits have had. */
+let onNode: () => Record<string, string>;
+let committed: string[];
 let details: Details[];
 let assigned: string[];
 let compare: (request: CompareProjectRequest) => Promise<object>;
@@ -116,6 +119,7 @@ beforeEach(async () => {
   earlier = [];
   allProfiles = {};
   trees = {};
+  committed = [];
   olderDigests = [];
   isRegistryAway = false;
   compare = async () => ({});
@@ -130,6 +134,7 @@ beforeEach(async () => {
       inspectProject: async () => ({ containers: details }),
       compareProject: (request: CompareProjectRequest) => compare(request),
       readEnvFiles: async () => ({}),
+      readFileHashes: async () => ({ fileHashes: onNode() }),
       prepareTakeover: async () => ({}),
       getTakeover: async () =>
         earlier.length === 0 ? {} : { takeover: { state: earlier.shift(), reason: 'no such table' } },
@@ -161,6 +166,7 @@ beforeEach(async () => {
     trackedIn: () => undefined,
     ignoredIn: () => new Set(),
     deletedIn: () => new Set(),
+    versionsIn: () => new Set(committed),
     reach: () => expect.unreachable(),
     makeDirectory: () => undefined,
     [Symbol.dispose]: () => undefined,
@@ -512,6 +518,57 @@ describe("the server's files", () => {
     expect(await told('--replace-running')).toMatch(/web has changed since the adoption.*nothing was changed.*--lose/);
     write(READING, from('/srv/app/web'));
     expect(await told('--plan')).not.toContain('./web');
+  });
+
+  describe('that a deployed service reads in place', () => {
+    const idOf = (text: string) => hashesOfFiles(() => [fileOf('', text)])?.get('') ?? '';
+
+    beforeEach(async () => {
+      await rememberAdopted({});
+      write(READING, from('/srv/app/web'));
+      await told();
+      expect(mounts()).toContain('/srv/app/web:/web');
+      write(READING);
+      trees = { '/home/web': [fileOf('rates', 'edited')] };
+      committed = [idOf('first')];
+    });
+
+    it.each(['edited', 'first'])('are replaced by the checkout if it knows their content: %s', async (text) => {
+      onNode = () => ({ '/srv/app/web/rates': idOf(text) });
+      await told('--replace-running');
+      expect(mounts()).not.toContain('/srv/app/web:/web');
+    });
+
+    it('are replaced only as a named loss if cron has rewritten them', async () => {
+      onNode = () => ({ '/srv/app/web/rates': idOf('by cron') });
+      const refusal = await told('--replace-running');
+      expect(refusal).toMatch(/beta has other content in \/srv\/app\/web\/rates.*mount \/srv\/app\/web instead/);
+      expect(mounts()).toContain('/srv/app/web:/web');
+      await told(`--replace-running --lose ${printedIds(refusal)}`);
+      expect(mounts()).not.toContain('/srv/app/web:/web');
+    });
+
+    it('stay while the node cannot tell, unless the file chooses the checkout', async () => {
+      onNode = () => {
+        throw new SwarmError(Code.FAILED_PRECONDITION, 'node beta has not answered');
+      };
+      expect(await told('--replace-running')).toMatch(/cannot be compared \(node beta has not answered\).*--lose/);
+      write(READING, from('here'));
+      await told('--replace-running');
+      expect(mounts()).not.toContain('/srv/app/web:/web');
+    });
+  });
+
+  it.each([
+    [[], false],
+    [['/run/secrets/key'], true],
+  ])("refuse the adoption if a password's file was edited since the start: %j", async (editedTargets, isRefused) => {
+    const target = '/run/secrets/key';
+    const variables = { POSTGRES_PASSWORD_FILE: digestOfValue(target) };
+    runs({ variables, editedTargets }, [{ type: 'bind', source: '/srv/app/key', target, readOnly: true }]);
+    const service = { ...DB, environment: { POSTGRES_PASSWORD_FILE: target }, secrets: [{ source: 'key' }] };
+    write(service, { secrets: { key: { name: 'shop_key', file: '/home/key' } } });
+    expect(/key on beta was edited after app-db-1 started.*--lose/.test(await told('--adopt=app'))).toBe(isRefused);
   });
 
   it('are not replaced by an empty folder if the checkout lacks them', async () => {

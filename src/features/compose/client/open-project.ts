@@ -9,6 +9,7 @@ import { registryAnswer } from '../../images/client/registry.js';
 import { withAdopted } from '../model/adopted.js';
 import {
   adoptionOf,
+  comparedContainers,
   composeFilesOf,
   isDatabase,
   matchContainers,
@@ -26,6 +27,7 @@ import {
   projectsOn,
   type FoundProject,
 } from '../model/found-projects.js';
+import { checkOwnData } from '../model/left-behind.js';
 import { checkExternalBridges, checkOutsideContainers } from '../model/local-networks.js';
 import type { CheckoutPaths } from '../model/node-files.js';
 import type { DeployTarget } from '../model/placement.js';
@@ -192,6 +194,7 @@ async function openForTakeover(
   const checkout = await checkoutOf(deps);
   checkComposeFiles(composeFilesOf(matches), checkout, found.node.hostname, remarks);
   checkOutsideContainers(project, found, remarks);
+  for (const matched of comparedContainers(matches)) checkOwnData(matched, found.node.hostname, remarks);
   const projectNode = projectNodeAt(deployTarget, { ...request, directory: found.directory });
   const targetFacts = { ...projectNode, takeoverContainers: matches.map(({ container }) => container) };
   const paths = await pathsOf(deps, project, { ...deployTarget, ...targetFacts }, true);

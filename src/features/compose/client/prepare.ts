@@ -26,6 +26,7 @@ import { readDeployTarget } from './environment-checks.js';
 import { checkCopies, withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
 import { checkInnerMounts } from './inner-mounts.js';
+import { checkServerEdits } from './server-edits.js';
 import { checkNewDirectories, lossesOf, realPathsOn } from './left-volumes.js';
 import { findData, type NodeData } from './node-data.js';
 import { openProject, type OpenedProject } from './open-project.js';
@@ -101,6 +102,7 @@ export async function prepare(
   };
   const project = withProjectFiles(mounted, { ...folders, deployTarget }, remarks);
   if (deployTarget.isRemote !== true) await noteEditedFiles(deps, project, deployTarget, remarks);
+  else if (reusable === undefined) await checkServerEdits(deps, { folders, sent: project }, deployTarget, remarks);
   if (deployTarget.isPreview === true) checkHostPaths(project, remarks);
   noteLeftVolumes(project, deployTarget, remarks);
   const whole = translate(project, deployTarget, remarks);

@@ -185,9 +185,19 @@ function checkAccount(
   const { name, service, project } = namedService;
   for (const [variable, digest] of Object.entries(details.variables)) {
     const value = service.environment?.[variable];
-    const isReadOnce = DATABASES.some(({ firstStartVariables }) => firstStartVariables?.test(variable));
+    const plain = variable.replace(/_FILE$/, '');
+    const isReadOnce = DATABASES.some(({ firstStartVariables }) => firstStartVariables?.test(plain));
     // An empty password is a loss of its own.
-    if (!isReadOnce || !ACCOUNT.test(variable) || !value || digestOfValue(value) === digest) continue;
+    if (!isReadOnce || !ACCOUNT.test(variable) || !value) continue;
+    if (plain !== variable && details.editedTargets.includes(value)) {
+      const source = container.mounts.find(({ target }) => target === value)?.source;
+      remarks.lose(DataLoss_Kind.SETTING, {
+        name: `${project.name}_${name}.${variable}`,
+        text: `${source} on ${hostname} was edited after ${container.name} started. Its database reads ${variable} only at its first start, so it may reject its clients`,
+        remedy: 'make sure that the file has the value that the database has, and run docker compose restart there',
+      });
+    }
+    if (digestOfValue(value) === digest) continue;
     const inspection = commandLine(argv`docker inspect --format ${'{{.Config.Env}}'} ${container.name}`);
     remarks.lose(DataLoss_Kind.SETTING, {
       name: `${project.name}_${name}.${variable}`,

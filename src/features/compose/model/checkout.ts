@@ -77,6 +77,10 @@ export class Checkout {
     return !path.endsWith('/.') || (this.before.kept.get(source)?.kind ?? 'folder') === 'folder';
   }
 
+  createdMs(path: string): number | undefined {
+    return this.disk.createdMs?.(path);
+  }
+
   isSamePlace(one: string, other: string): boolean {
     return isSamePlace(this.disk, one, other);
   }

@@ -252,15 +252,18 @@ describe('a folder that the manager has', () => {
   });
 
   it.each([
-    ['is still there', { 'data/a': 'a' }, []],
-    ['is gone, as after a fresh clone in its place', {}, ['./data']],
-  ])('starts empty only if that loss is named: it %s', (_, files, losses) => {
+    ['is still there', { 'data/a': 'a' }, '2999', []],
+    ['is gone, as after a fresh clone in its place', {}, '2999', ['./data']],
+    ['has never had data', { 'data/.gitkeep': '' }, '2999', []],
+    ['is newer than its volume, and has only what the clone has brought', { 'data/.gitkeep': '' }, '2020', ['./data']],
+    ['is newer than its volume, and was copied with its data', { 'data/a': 'a' }, '2020', []],
+  ])('starts empty only if that loss is named: it %s', (_, files, CreatedAt, losses) => {
     const { remarks, obstacles } = tried({
       mounts,
       files,
       deployTarget: { isRemote: false },
       engine: (directory) => ({
-        volumes: [{ Name: 'shop_folder.data', Driver: 'local', Options: { device: `${directory}/data` } }],
+        volumes: [{ Name: 'shop_folder.data', Driver: 'local', CreatedAt, Options: { device: `${directory}/data` } }],
       }),
     });
     expect([remarks.losses.map(({ loss }) => loss.name), obstacles]).toEqual([losses, '']);

@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
-import { DataLoss_Kind } from '../../../api/index.js';
+import { DataLoss_Kind, msFromTimestamp } from '../../../api/index.js';
 import { argv, commandLine, isWithin } from '../../../base/index.js';
 import { FOLDERS_LABEL } from '../../../specs/labels.js';
-import { COPY_LABEL } from '../../data/model/index.js';
+import { COPY_LABEL, mountsVolume } from '../../data/model/index.js';
 import { keyOfFolder, PLACEHOLDER, projectPath, writtenPath } from '../../folders/model/folder-names.js';
 import { managersRunSwarmd } from './defaults.js';
 import { FolderArchives } from './folder-archives.js';
@@ -206,11 +206,12 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
   if (device === undefined || nodeId !== deployTarget.nodeId) return undefined;
   const { from = HERE } = settings.get(source) ?? {};
   const isMissing = deployTarget.isRemote !== true && !checkout.exists(device);
-  if (isMissing && device === source) {
-    // The deployment would create it, as Compose does. The standby copy would then lose the files too.
+  if (deployTarget.isRemote !== true && device === source && (isMissing || isMadeAnew(volume, source, facts))) {
+    // The deployment would create a missing one, as Compose does. The standby copy would then lose the files too.
+    const fate = isMissing ? 'is gone' : 'was made anew';
     remarks.lose(DataLoss_Kind.DATA, {
       name: writtenPath(path),
-      text: `${device} has had the files of ${volume}, and is gone, so the services would start with an empty folder`,
+      text: `${device} has had the files of ${volume}, and ${fate}, so the services would start with an empty folder`,
       remedy: 'move it back, or link that path to its new place',
       source,
     });
@@ -226,6 +227,19 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
     remarks.refuse(writtenPath(path), `its volume is bound to ${device}${text}`);
   }
   return device;
+}
+
+/** Whether a folder without data has taken the place of the one that was deployed, as a new clone's does. */
+function isMadeAnew(volume: string, source: string, facts: FolderFacts): boolean {
+  const { deployTarget, engine, checkout } = facts;
+  const { CreatedAt = '' } = engine?.volumes.find(({ Name }) => Name === volume) ?? {};
+  const users = deployTarget.services.filter((service) => mountsVolume(service, volume));
+  // The engine tells whole seconds.
+  const deployedMs = Math.max(
+    Date.parse(CreatedAt) + 1_000,
+    ...users.map(({ meta }) => msFromTimestamp(meta?.updatedAt)),
+  );
+  return (checkout.createdMs(source) ?? 0) > deployedMs && !hasOwnFiles(source, facts);
 }
 
 /**

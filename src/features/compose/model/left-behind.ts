@@ -1,6 +1,8 @@
+import { posix } from 'node:path';
 import {
   create,
   DataLoss_Fate,
+  DataLoss_Kind,
   DataLossSchema,
   plainNotice,
   warningNotice,
@@ -9,7 +11,7 @@ import {
   type OwnFiles,
   type TakeoverRequest,
 } from '../../../api/index.js';
-import { humanSize, listOf, oneLine } from '../../../base/index.js';
+import { argv, commandLine, humanSize, listOf, oneLine } from '../../../base/index.js';
 import { LARGE_BYTES, LAST_LOG_LINES, LOG_FILE, spaceFor } from '../../adoption/model/own-files.js';
 import { lackingDirectories } from '../../adoption/model/written-directories.js';
 import { cleanPath } from '../../data/model/index.js';
@@ -17,7 +19,7 @@ import { payloadMounts } from './adopted.js';
 import type { MatchedContainer } from './adoption.js';
 import { localVolumesOf } from './mounts.js';
 import type { DeployTarget } from './placement.js';
-import { namedServicesOf, type Project } from './project.js';
+import { isJob, namedServicesOf, type Project } from './project.js';
 import type { Remarks } from './remarks.js';
 
 /**
@@ -79,17 +81,38 @@ export function leftBehindNotices(
   return [plainNotice(text), ...(open === undefined ? spaceWarning(all, hostname, choice) : [])];
 }
 
-function linesOf({ container: { name }, details, namedService }: RemovedContainer): string[] {
-  // Compose copies a secret or config from `content` or `environment` into the container.
-  const provided = namedService === undefined ? [] : payloadMounts(namedService).map(({ target }) => cleanPath(target));
-  const directories = lackingDirectories(details, provided);
+/** Refuses the takeover if the container has data outside its volumes, because the application would no longer serve them. */
+export function checkOwnData(matched: MatchedContainer, hostname: string, remarks: Remarks): void {
+  const { container, details, namedService } = matched;
+  const files = details.dataFiles.filter((path) => !providedPaths(matched).includes(path));
+  if (files[0] === undefined || isJob(namedService)) return;
+  const directory = posix.dirname(files[0]);
+  const copy = `${commandLine(argv`docker cp ${`${container.name}:${directory}`} -`)} | sudo tar -x`;
+  remarks.lose(DataLoss_Kind.DATA, {
+    fate: DataLoss_Fate.SET_ASIDE,
+    name: container.name,
+    hostname,
+    paths: files.map((path) => posix.dirname(path)),
+    text: `${container.name} has data outside its volumes, such as ${listOf(files)}, and the stack would start without them`,
+    remedy: `to keep them, stop that container on ${hostname}, copy them out with ${copy}, mount the copy in the Compose file, and run docker compose up -d`,
+  });
+}
+
+/** Compose copies a secret or config from `content` or `environment` into the container. */
+function providedPaths({ namedService }: RemovedContainer): readonly string[] {
+  return namedService === undefined ? [] : payloadMounts(namedService).map(({ target }) => cleanPath(target));
+}
+
+function linesOf(removed: RemovedContainer): string[] {
+  const { container, details } = removed;
+  const directories = lackingDirectories(details, providedPaths(removed));
   const { isListUnknown, isSizeUnknown } = details.ownFiles ?? {};
   const lines = [
     directories.length > 0 && `the stack starts without its files in ${listOf(directories, Infinity)}`,
     isListUnknown && 'the stack starts without its files outside volumes, which the engine cannot list now',
     isSizeUnknown && 'the engine cannot measure its files while they change, so all of them are set aside',
   ];
-  return lines.flatMap((line) => (line ? `${name}: ${line}` : []));
+  return lines.flatMap((line) => (line ? `${container.name}: ${line}` : []));
 }
 
 /** What the takeover deletes for good because the user has chosen `discard`. */

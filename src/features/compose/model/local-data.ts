@@ -24,6 +24,7 @@ export interface EngineInventory {
   readonly volumes: readonly {
     readonly Name: string;
     readonly Driver: string;
+    readonly CreatedAt?: string;
     readonly Options?: Named<string> | null;
     readonly Labels?: Named<string> | null;
   }[];

@@ -3,6 +3,8 @@ export interface ProjectDisk {
   exists(path: string): boolean;
   /** The path without symbolic links. A path that does not exist is returned as it is. Absent on a disk without links. */
   realPath?(path: string): string;
+  /** When the file or folder was created. Undefined if the disk does not tell. */
+  createdMs?(path: string): number | undefined;
   /** Writes the content to a temporary file, and returns its path. */
   temporaryFile(content: Uint8Array): string;
   /**
@@ -21,6 +23,8 @@ export interface ProjectDisk {
   ignoredIn(root: string, paths: readonly string[]): ReadonlySet<string>;
   /** The files that were deleted in the working tree, or by a commit that this clone has. */
   deletedIn(root: string): ReadonlySet<string>;
+  /** Git's ids of the contents that the files at the root have had in any commit of this clone. Absent without git. */
+  versionsIn?(root: string): ReadonlySet<string>;
 }
 
 /** A file, folder or link of this machine. */

@@ -88,7 +88,9 @@ export interface ProjectLoss {
   readonly source: string | undefined;
 }
 
-interface LossDescription extends Pick<DataLoss, 'name' | 'text' | 'remedy'> {
+interface LossDescription
+  extends Pick<DataLoss, 'name' | 'text' | 'remedy'>,
+    Partial<Pick<DataLoss, 'fate' | 'hostname' | 'paths'>> {
   readonly source?: string;
 }
 
@@ -139,9 +141,9 @@ export class Remarks {
     this.noted.push({ kind, key, text, ...more });
   }
 
-  lose(kind: DataLoss_Kind, { name, text, remedy, source }: LossDescription): void {
+  lose(kind: DataLoss_Kind, { name, text, remedy, source, ...place }: LossDescription): void {
     if (this.losses.some(({ loss }) => loss.name === name)) return;
-    this.losses.push({ loss: lossOfKind(kind, name, oneLine(text), oneLine(remedy)), source });
+    this.losses.push({ loss: { ...lossOfKind(kind, name, oneLine(text), oneLine(remedy)), ...place }, source });
   }
 
   leave(volume: LeftVolume): void {
