@@ -114,6 +114,15 @@ requires({ ...MACHINES, newestClients: true })('a takeover', () => {
       await untilServed();
     });
 
+    step('tells a file of the start from one that was written later', async () => {
+      const inCache = (script: string) => shell(server, `docker exec app-cache-1 sh -ec '${script}'`);
+      await inCache('mkdir /made /later; echo 1 | tee /made/a /later/b; touch -t 200001010000 /made/a');
+      await inCache('touch -t 203701010000 /later/b');
+      const told = await shell(checkout, `export COLUMNS=999; ${PLAIN}`, 1);
+      expect(told).toContain('app-cache-1 has data outside its volumes, such as /later/b, and the stack');
+      await inCache('rm -r /made /later');
+    });
+
     step('takes a broken new file out of the folder, and Compose serves again', async () => {
       const before = await shell(server, FOLDER);
       await writeFiles(checkout, { 'conf.d/new.conf': 'no-such-directive', 'conf.d/more/deep.conf': 'true' });

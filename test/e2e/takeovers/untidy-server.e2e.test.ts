@@ -176,6 +176,52 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     },
   );
 
+  useSteps()('surprise: cron rewrites a tracked file, and then a laptop deploys', async () => {
+    const [folder, laptop] = [`${home}/srv/rates`, `${home}/checkout/rates`];
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./rates:/rates:ro'] };
+    for (const path of [folder, laptop]) await writeFiles(path, { ...composeFile({ web }), 'rates/today': 'first' });
+    await shell(folder, 'docker compose up -d; swarmctl stack deploy rates --adopt --yes');
+    await shell(laptop, 'git init --quiet; git add .; git -c user.name=a -c user.email=a@b commit --quiet -m a');
+    await writeFiles(folder, { 'rates/today': 'by cron' });
+    await writeFiles(laptop, { 'rates/today': 'edited' });
+    const deploy = 'swarmctl stack deploy rates --yes';
+    const read = 'swarmctl task exec rates_web.1 cat /rates/today </dev/null';
+    expect(await shell(laptop, deploy, 1)).toContain('rates/today, which git does not know');
+    expect(await shell(laptop, read)).toBe('by cron');
+    await writeFiles(folder, { 'rates/today': 'first' });
+    await shell(laptop, deploy);
+    expect(await shell(laptop, read)).toBe('edited');
+  });
+
+  useSteps()('surprise: a new clone takes the place of the project', async () => {
+    const folder = `${home}/srv/album`;
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./uploads:/uploads'] };
+    const clone = { ...composeFile({ web }), 'uploads/.gitkeep': '' };
+    const deploy = 'swarmctl stack deploy album --yes';
+    await writeFiles(folder, clone);
+    await shell(folder, `${deploy}; ${deploy}; echo cat >uploads/photo; sleep 2; mv ${folder} ${folder}.old`);
+    await writeFiles(folder, clone);
+    expect(await shell(folder, deploy, 1)).toContain('was made anew');
+    await shell(folder, `rm -r uploads; mv ${folder}.old/uploads .; ${deploy}`);
+    expect(await shell(folder, 'swarmctl task exec album_web.1 cat /uploads/photo </dev/null')).toBe('cat\n');
+  });
+
+  useSteps()("surprise: a password's file was edited after the database had read it", async () => {
+    const folder = `${home}/srv/vault`;
+    const environment = { POSTGRES_PASSWORD_FILE: '/run/secrets/password' };
+    const db = { ...IDLE, network_mode: 'none', environment, secrets: ['password'] };
+    const file = {
+      services: { db: { ...db, volumes: ['pg:/var/lib/postgresql/data'] } },
+      volumes: { pg: {} },
+      secrets: { password: { file: './password' } },
+    };
+    await writeFiles(folder, { 'compose.yaml': JSON.stringify(file), password: 'first' });
+    const adopt = 'swarmctl stack deploy vault --adopt --yes';
+    const told = await shell(folder, `docker compose up -d; printf second >password; ${adopt}`, 1);
+    expect(told).toContain('was edited after vault-db-1 started');
+    await shell(folder, `printf first >password; docker compose restart; ${adopt}`);
+  });
+
   const busyStep = useSteps();
   for (let count = 1; count <= BUSY_TAKEOVERS; count++)
     busyStep(`takes over a container whose files come and go, and sets them aside: ${count}`, async () => {
