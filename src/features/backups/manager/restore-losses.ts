@@ -17,6 +17,7 @@ import {
   departure,
   lossesOfDirectories,
   lossOf,
+  mayBeBackupOf,
   whenNodeReturns,
   withLastUse,
   type LossAdvice,
@@ -83,10 +84,9 @@ export function lossesOfRestore(
   ];
 }
 
-/** A backup from before the copy was left may have been taken of that copy, after its last write. */
+/** A copy has no writes of its own for certain if the restore may bring them back. */
 function besideBackup(copy: DataCopy, restored: RestoredVolume): DataCopy {
-  const mayBeItsBackup = (backupMsOf(restored) ?? Infinity) <= msFromTimestamp(copy.departure?.at);
-  return mayBeItsBackup && copy.standing === CopyStanding.OWN_WRITES
+  return mayBeBackupOf(copy.departure, backupMsOf(restored) ?? Infinity) && copy.standing === CopyStanding.OWN_WRITES
     ? { ...copy, standing: CopyStanding.UNKNOWN }
     : copy;
 }

@@ -113,9 +113,9 @@ export function noteOtherHeirs(named: readonly NamedFolder[], facts: Facts, rema
   for (const { volume: chosen, path } of named) {
     const own = bindings.filter(({ volume }) => volume === chosen);
     for (const { volume, nodeId, directory } of bindings) {
+      if (!own.some((copy) => copy.nodeId === nodeId && copy.directory === directory)) continue;
       const latest = latestOf(volume);
       if (latest === undefined || users.of(volume).length > 0 || named.some((one) => one.volume === volume)) continue;
-      if (!own.some((copy) => copy.nodeId === nodeId && copy.directory === directory)) continue;
       remarks.leave({
         volume,
         nodeId: latest.nodeId,

@@ -64,13 +64,17 @@ export function areReplacedFilesDeleted(record: DataRecord | undefined): boolean
   return undoCopy(record)?.role === CopyRole.GONE;
 }
 
-/** Whether a later restore has used a backup that may be of this copy, from after its last write. */
+/** Whether a backup of that time may have been taken of the copy that has departed, after its last write. */
+export function mayBeBackupOf(left: Departure | undefined, backupMs: number): boolean {
+  return msFromTimestamp(left?.backupAt) < backupMs && backupMs <= msFromTimestamp(left?.at);
+}
+
+/** Whether a later restore has used a backup that may be of this copy. */
 export function mayHaveBeenRestored({ copies }: DataRecord, { departure: left }: Copy): boolean {
-  const [sinceMs, leftMs] = [msFromTimestamp(left?.backupAt), msFromTimestamp(left?.at)];
-  return copies.some(({ departure: other }) => {
-    const backupMs = msFromTimestamp(other?.backupAt);
-    return sinceMs < backupMs && backupMs <= leftMs && leftMs < msFromTimestamp(other?.at);
-  });
+  return copies.some(
+    ({ departure: other }) =>
+      mayBeBackupOf(left, msFromTimestamp(other?.backupAt)) && msFromTimestamp(left?.at) < msFromTimestamp(other?.at),
+  );
 }
 
 /** Whether tasks have had other files under this name than the current ones. */
