@@ -198,7 +198,7 @@ requires(PROXY_LAB)('certificates', () => {
     it('come without a command when a stopped CA returns, and are renewed in time', async () => {
       await pebble.program.kill();
       await point(BLOG);
-      await route(SHOP, BLOG);
+      await route(SHOP, 'wiki.lan.test', BLOG);
       const missing = { code: 'certificate-missing', subject: BLOG, why: expect.stringContaining('ECONNREFUSED') };
       await eventually(async () => expect(await findings()).toMatchObject([missing]), HEAVY);
       await served(SHOP);

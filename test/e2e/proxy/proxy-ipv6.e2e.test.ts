@@ -65,7 +65,7 @@ requires(PROXY_LAB)('the proxy', () => {
       const echoes = await Promise.all(doors.map((door) => Echo.open(door, SHOP)));
       const stop = keepPosting(doors, SHOP);
       await swarm.docker(
-        'service update --detach --no-resolve-image --label-add com.swarmkit.host=other.test:8080 plain',
+        'service update --detach --no-resolve-image --label-add com.swarmkit.host=plain.test:8080,other.test:8080 plain',
       );
       await sleep(5_000);
       const posts = await stop();

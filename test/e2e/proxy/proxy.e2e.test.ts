@@ -152,11 +152,11 @@ requires(PROXY_LAB)('the proxy on three nodes', () => {
     await swarm.createSite('shop_api', flags);
     await eventually(async () => expect(await findings()).toContain('shop_api refuses connections to port 81'), HEAVY);
     const issued = pebble.issued();
+    const routes = ['shop.test:8080/api'];
     const failures = await failuresDuring('thirty changes of routes and a renewal', async () => {
       for (let change = 1; change <= 30; change++) {
-        await swarm.docker(
-          `service update -d --label-add ${HOST}=shop.test:8080/api,shop.test:8080/v${change} shop_api`,
-        );
+        routes.push(`shop.test:8080/v${change}`);
+        await swarm.docker(`service update -d --label-add ${HOST}=${routes.join()} shop_api`);
         await expectSite(`${SHOP}/v${change}`, 'shop_api');
       }
       await swarm.swarmctl('certificate renew shop.test');

@@ -84,7 +84,7 @@ export class Stage {
     await this.#changeLeader();
     return this.#runAll([
       'secret update key --file -',
-      `service update site --detach --add-label com.swarmkit.host=${this.hostName}`,
+      `service update site --detach --add-label com.swarmkit.host=${this.hostName} --lose PRINTED`,
       `data move shop_pg --to ${(this.swarm.machineOf('shop_pg') === home ? spare : home).name} --replace`,
       'data backup shop_uploads',
       'data restore shop_uploads --yes',

@@ -41,7 +41,7 @@ it('issues each certificate once while leaders crash at every step of an order',
   // These proxies never confirm their routes, so each leader waits for them first.
   await cluster.step(240_000);
   expect([fatal, served(), ca.issued.length, ca.accounts.size]).toEqual([[], [SHOP], 1, 1]);
-  await service('update web --add-label com.swarmkit.host=www.example.org');
+  await service(`update web --add-label com.swarmkit.host=${SHOP},www.example.org`);
   await cluster.step(60_000);
   for (const machine of cluster.serving) {
     expect((await findings(machine)).map((finding) => finding.code)).toContain('host-elsewhere');

@@ -170,7 +170,7 @@ describe('a name', () => {
     await create('old_web', 'shop.test', '--label com.swarmkit.stack.revisions=5');
     // A revision is recorded once the stack has been quiet.
     await cluster.step(60_000);
-    await run(`service update old_web --add-label ${HOST}=old.example`);
+    await run(`service update old_web --add-label ${HOST}=old.example --lose PRINTED`);
     await cluster.step(60_000);
     await create('shop_web', 'shop.test');
     const taken = 'shop.test belongs to stack shop (service shop_web)';

@@ -356,6 +356,54 @@ describe('another port in the label', () => {
   });
 });
 
+describe('another domain in the label', () => {
+  const update = (hosts: string): string =>
+    `service update shop_web --detach --label com.swarmkit.host.https=false --label com.swarmkit.host=${hosts}`;
+
+  it('is refused in place of one that works, until the loss is named', async () => {
+    const { run, submit } = await begin();
+    const remedy =
+      /the domain shop.test[^]*list both in com.swarmkit.host \(shop.test:80,shpo.test:80\)[^]*--lose shop.test@/;
+    await expect(submit('web:2', { labels: { 'com.swarmkit.host': 'shpo.test' } })).rejects.toThrow(remedy);
+    const { code, err } = await run(update('shpo.test'));
+    expect([code, err]).toEqual([1, expect.stringMatching(remedy)]);
+    expect(await run(`${update('shpo.test')} ${/--lose \S+/.exec(err)?.[0]}`)).toMatchObject({ code: 0 });
+  });
+
+  it.each([
+    ['one of two', 'shop.test,www.shop.test'],
+    ['one that is never checked', 'shop.test,*.shop.test'],
+    ['a redirected one', 'shop.test --label com.swarmkit.host.redirect=www.shop.test'],
+  ])('is refused if it drops %s', async (_what, hosts) => {
+    const { run, pass } = await begin();
+    expect(await run(update(hosts))).toMatchObject({ code: 0 });
+    await pass(10_000);
+    expect(await run(update('shop.test --label com.swarmkit.host.redirect='))).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/removes the domain \S+shop.test[^]*--lose/),
+    });
+  });
+
+  it.each([
+    ['a redirect', 'shop.test', 'store.test --label com.swarmkit.host.redirect=shop.test'],
+    ['a wildcard', 'shop.test,a.shop.test', 'shop.test,*.shop.test'],
+    ['a shorter path', 'shop.test,api.test/v1/cart', 'shop.test,api.test/v1'],
+  ])('is accepted if %s still serves the old one', async (_what, before, after) => {
+    const { run, pass } = await begin();
+    await run(update(before));
+    await pass(10_000);
+    expect(await run(update(after))).toMatchObject({ code: 0 });
+  });
+
+  it('is accepted in place of one that has never worked', async () => {
+    const { app, run, pass } = await begin({ rate: 0 });
+    app.ofOld = () => ERROR;
+    await run(update('shop.test,shpo.test'));
+    await pass(10_000);
+    expect(await run(update('shop.test'))).toMatchObject({ code: 0 });
+  });
+});
+
 it('does not count maintenance pages', async () => {
   const { app, deploy, images, pass, release } = await begin();
   app.ofNew = () => ({ status: MAINTENANCE_STATUS });

@@ -96,7 +96,11 @@ describe('nothing is lost with', () => {
   it.each<[string, Settings, Settings]>([
     ['a password that moves into a file', { env: ['PASSWORD=a'] }, { env: ['PASSWORD=', 'PASSWORD_FILE=/a'] }],
     ['a password that gets another name', { env: ['DB_PASS=a'] }, { env: ['DB_PASSWORD=a'] }],
-    ['another domain', { labels: HOST }, { labels: { 'com.swarmkit.host': 'store.example.org' } }],
+    [
+      'another domain while the proxy is off',
+      { labels: HOST },
+      { labels: { 'com.swarmkit.host': 'store.example.org' } },
+    ],
     ['a password that changes', { env: ['DB_PASS=a'] }, { env: ['DB_PASS=b'] }],
     ['the key of a system that is no longer used', { env: ['MAPS_KEY=a'] }, {}],
     ['a URL that leads elsewhere', { env: ['URL=db://ann:a@db'] }, { env: ['URL=sqlite:///a'] }],

@@ -6,6 +6,7 @@ import { isOfRemovedSlot, VolumeUsers } from '../../../data/model/index.js';
 import { AUTH_LABEL, hostsOf } from '../../../proxy/model/labels.js';
 import { isRollback, problemWith, writtenServices, type Change, type Problem } from './change.js';
 import { keepsRunning } from './left-volumes.js';
+import { lostDomains } from './lost-domains.js';
 import { lostPasswords } from './lost-passwords.js';
 import { replicaBackups } from './replica-backups.js';
 import { changedRepositoryPasswords } from './repository-passwords.js';
@@ -40,13 +41,7 @@ export function losses(change: Change): readonly Problem[] {
       );
     }),
   );
-  const domains = gone(domainsOf).map(([domain, service]) => {
-    const text = `${removes} the domain ${domain}`;
-    // A site that stays reachable has only changed its names, and a rollback undoes the domains that a release has added.
-    const keepsOne = after.some((one) => nameOf(one) === service && domainsOf(one).length > 0);
-    if (keepsOne || isRollback(kind)) return { service, text };
-    return problemWith(service, lossOfKind(SETTING, domain, text, 'to keep it, leave it in com.swarmkit.host'));
-  });
+  const domains = lostDomains({ ...change, before, after }, removes);
   // A volume that no service uses gets no writes that a later backup could save.
   const isUsed = (volume: string): boolean =>
     new VolumeUsers(change.after.filter(keepsRunning))
