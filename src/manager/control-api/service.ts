@@ -34,7 +34,7 @@ import {
 } from './deps.js';
 import { missing } from './errors.js';
 import { choice, commonChecks, commonChoices, firstChoice, oneOf, passing, type Check } from './filters.js';
-import { keepsPreviousSpec, withPreviousSpecOf } from './rollback-target.js';
+import { continuesWatch, keepsPreviousSpec, withPreviousSpecOf } from './rollback-target.js';
 import { serviceStatusHandlers } from './service-status.js';
 import { checkUnchangeable, metaFor, rolledBack, updated } from './service-update.js';
 import { checkService, storeService } from './service-write.js';
@@ -145,7 +145,9 @@ function newDraft(
     : updated(before, spec, version, nowMs);
   const tasksOf = () => tx.find('task', by.service(serviceId));
   // As in Docker, a second rollback undoes the first, unless that would start a version that still waits for its turn.
-  const keeps = rollback ? !isCleared(before, tasksOf) : keepsPreviousSpec(before, spec, tasksOf, nowMs);
+  const keeps = rollback
+    ? !isCleared(before, tasksOf)
+    : keepsPreviousSpec(before, spec, tasksOf, nowMs) || continuesWatch(tx, before, spec);
   const safe = keeps ? withPreviousSpecOf(before, changed) : changed;
   return { ...draft, after: withMemory(tx, control, safe) };
 }

@@ -60,4 +60,20 @@ requires({ ...PROXY_LAB, postgres: true })('examples/shop', () => {
       );
     });
   }
+
+  step('undoes a single update that begins to fail after a restart', async () => {
+    const { swarm } = shop;
+    expect(await shop.deploy(4, 1, failsAThird('[ "$LATER" ] && [ -e /tmp/broken ]'))).toMatchObject({ code: 0 });
+    await shop.underTraffic('an update that fails after a restart', async () => {
+      await swarm.swarmctl('service update shop_web --update-on-failure rollback --env-add LATER=1');
+      await swarm.swarmctl('service restart shop_web');
+      for (const id of (await swarm.docker('ps --quiet --filter name=shop_web')).split('\n'))
+        await swarm.docker(`exec ${id} busybox touch /tmp/broken`);
+      await eventually(
+        async () => expect(await swarm.docker('service inspect shop_web')).toContain('rollback_completed'),
+        { timeoutMs: STEP_TIMEOUT_MS },
+      );
+    });
+    expect(await swarm.docker('service inspect shop_web')).not.toContain('LATER=1');
+  });
 });

@@ -52,6 +52,8 @@ interface Shop {
   readonly database?: string;
   readonly order?: UpdateConfig_UpdateOrder;
   readonly labels?: Readonly<Record<string, string>>;
+  /** More of the web service's container. */
+  readonly container?: object;
 }
 
 function itemsOf(image: string, shop: Shop) {
@@ -77,7 +79,7 @@ function itemsOf(image: string, shop: Shop) {
     item('shop_db', { image: database }, 1),
     item(
       shop.web ?? 'shop_web',
-      { image },
+      { image, ...shop.container },
       replicas,
       { 'com.swarmkit.host': 'shop.test', ...after, ...labels },
       { order },
@@ -414,6 +416,8 @@ it('does not count maintenance pages', async () => {
 
 it.each([
   ['scaling', ['service scale shop_web=2'], 2],
+  ['a restart', ['service restart shop_web'], 1],
+  ['a restart of the stack', ['stack restart shop --yes'], 1],
   ['a deployment that changes nothing', ['deploy'], 1],
   ['both', ['service scale shop_web=2', 'deploy'], 2],
   ['several of them', ['deploy', 'service scale shop_web=2', 'deploy'], 2],
@@ -425,6 +429,15 @@ it.each([
   app.ofNew = failsAThird;
   await pass(120_000);
   expect([images(), images('shop_worker')]).toEqual([times(replicas, 'web:1'), 'web:1']);
+});
+
+it('starts no old task for a service that is stopped during its watch', async () => {
+  const { deploy, run, pass, release, seen, findings } = await begin();
+  await deploy('web:2');
+  await run('stack stop shop --yes');
+  await pass(120_000);
+  expect([release()?.doubts, await findings()]).toEqual([[], []]);
+  expect(seen.started).not.toContain('shop_web web:1');
 });
 
 describe('a deployment of other services during the watch', () => {
@@ -568,6 +581,30 @@ describe.each([1, 3])('a single update with failure_action: rollback and %d repl
     expect([images(), revisions()]).toEqual([times(replicas, 'web:1'), ['good', 'failed', 'good']]);
   });
 
+  it.each([
+    ['service restart shop_web', 0],
+    ['service update shop_web --force', 0],
+    ['stack restart shop --yes', 0],
+    [`service scale shop_web=${replicas + 1}`, 1],
+  ])('is still watched after %s', async (command, added) => {
+    const { app, run, pass, images, failsAThird } = await begin({ replicas });
+    await run(update('web:2'));
+    await pass(60_000);
+    expect(await run(command)).toMatchObject({ code: 0 });
+    await pass(60_000);
+    app.ofNew = failsAThird;
+    await pass(180_000);
+    expect(images()).toBe(times(replicas + added, 'web:1'));
+  });
+
+  it('is no longer undone by the rollback of a restart once its watch is over', async () => {
+    const { run, pass, images } = await begin({ replicas, rate: 1 });
+    await run(update('web:2'));
+    await pass(1_000_000);
+    for (const command of ['restart', 'rollback']) await run(`service ${command} shop_web`);
+    expect(images()).toBe(times(replicas, 'web:2'));
+  });
+
   it('survives an outage of both versions, and leaves no record', async () => {
     const { cluster, app, run, pass, images } = await begin({ replicas, rate: 2 });
     const records = () => cluster.view((tx) => UPDATE_RELEASES.all(tx)).length;
@@ -596,7 +633,7 @@ it('keeps comparing a service without a stack whose update is repeated', async (
 
 it.each([
   ['has a volume', ['--volume files:/files']],
-  ['was scaled since', ['', '--replicas 2']],
+  ['has got another setting since', ['', '--label team=shop']],
 ])('only reports the later errors of a single update if its service %s', async (_what, [first = '', ...later]) => {
   const { app, run, pass, images, findings, failsAThird } = await begin({ replicas: 3, rate: 3 });
   await run(`service update shop_web --image web:2 --update-on-failure rollback ${first}`.trim());

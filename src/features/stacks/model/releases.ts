@@ -68,6 +68,11 @@ export function releaseOfVersion(deployment: Deployment | undefined, service: Se
   return isInForce ? release : undefined;
 }
 
+/** Whether the rollout is complete, and the version has yet to pass its watch. */
+export function isWatched(release: Release | undefined): boolean {
+  return release?.step === Release_Step.WATCH || release?.step === Release_Step.DOUBT;
+}
+
 export function hasReleaseFailed({ release }: DeployedService): boolean {
   return release !== undefined && release.failure !== Release_Symptom.NO_SYMPTOM;
 }
@@ -104,8 +109,7 @@ export function releaseText(release: Release): string {
     requests < JUDGED_REQUESTS_MIN
       ? `not judged: ${counted(requests, 'request')}`
       : countsText(release, release.unjudged);
-  const isWatched = release.step === Release_Step.WATCH || release.step === Release_Step.DOUBT;
-  return isWatched ? `${verdict}; watched until ${minuteText(release.watchedUntilMs)}` : verdict;
+  return isWatched(release) ? `${verdict}; watched until ${minuteText(release.watchedUntilMs)}` : verdict;
 }
 
 /** A line for each release of the deployment that has something to tell. */

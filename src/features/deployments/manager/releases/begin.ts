@@ -23,6 +23,7 @@ import { hasStickySessions } from '../../../proxy/model/index.js';
 import { noRequests, requestsIn, slowerThan, slowSecondsOf } from '../../../proxy/model/request-counts.js';
 import {
   deploymentsOf,
+  isWatched,
   releasedServices,
   releaseOfVersion,
   releasingDeployment,
@@ -67,12 +68,11 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
     const isContinued = repeated !== undefined || (entry.change === UNCHANGED && !migrates);
     const last = isContinued ? releaseOfVersion(before, service) : undefined;
     const oldDigest = earlier.get(service.id)?.oldDigest ?? '';
-    const isWatched = last?.step === Release_Step.WATCH || last?.step === Release_Step.DOUBT;
-    const begun = isWatched
+    const begun = isWatched(last)
       ? undefined
       : releaseOf(tx, service, { entries: deployment.services, replaced: replaced.get(service.id), traffic, nowMs });
     if (begun !== undefined) return { ...entry, release: begun };
-    return isWatched || last?.step === Release_Step.WITHDRAWN ? { ...entry, release: last, oldDigest } : entry;
+    return isWatched(last) || last?.step === Release_Step.WITHDRAWN ? { ...entry, release: last, oldDigest } : entry;
   });
   if (repeated === undefined || !services.some(({ release }) => release)) return { ...deployment, services };
   return { ...deployment, services, wayBack: repeated.wayBack, wayBackPrunes: repeated.wayBackPrunes };

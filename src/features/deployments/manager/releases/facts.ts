@@ -17,6 +17,7 @@ import {
 } from '../../../../api/index.js';
 import { SECOND_MS, type Instant } from '../../../../base/index.js';
 import { isLive, replicaKey, uptimeMs } from '../../../../specs/replicas.js';
+import { hasStopPhase } from '../../../../specs/stops.js';
 import { sameProgram } from '../../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { requestsIn, slowerThan } from '../../../proxy/model/request-counts.js';
@@ -60,11 +61,12 @@ export function factsOf(tx: ReadTransaction, subject: Subject, { traffic, now, k
     })),
     hasOldTasks: !live.every(isNew),
     startingMs: starting.reduce((most, task) => Math.max(most, Math.abs(now.nowMs - statusMs(task))), 0),
-    tally: tallyOf(requests?.all, release),
+    // The requests for a service that a user has stopped fail in any version.
+    tally: hasStopPhase(service) ? NO_REQUESTS : tallyOf(requests?.all, release),
     silentMs: requests?.silentMs ?? 0,
     requestsPerSecond: traffic?.requestsPerSecond(service.id),
     canCompare: release.isRouted && canCompare(tx, service),
-    mayStartOld: () => mayStartOld(tx, subject),
+    mayStartOld: () => !hasStopPhase(service) && mayStartOld(tx, subject),
     areOthersChanging: areOthersChanging(tx, subject),
     crashes: crashes.map((task) => ({ taskId: task.id, slot: replicaKey(service, task) })),
     isDependencyDown: crashes.length > 0 && isDependencyDown(tx, subject, now.nowMs),

@@ -9,7 +9,6 @@ import {
   type Service,
 } from '../../../../api/index.js';
 import type { Isolation, Pace } from '../../../../base/index.js';
-import { isHalted } from '../../../../specs/stops.js';
 import {
   by,
   type ObjectEvent,
@@ -34,7 +33,7 @@ import { isActive } from './effects.js';
 import { lookAt, type Followed, type Look, type LookDeps } from './looks.js';
 import { stopOldTask } from './old-task.js';
 import { asksForRelease, isInForce, putUpdateRelease, releaseOfUpdate, rollBackUpdate } from './single-updates.js';
-import { isLeaving, isOfRelease, replicaCount, type Subject } from './tasks.js';
+import { isCutShort, isLeaving, isOfRelease, replicaCount, type Subject } from './tasks.js';
 
 const { DOUBT, WITHDRAWN, OVER } = Release_Step;
 
@@ -186,7 +185,8 @@ function subjectOf(
   { serviceId, release }: ReleasedService,
 ): Subject | undefined {
   const service = tx.get('service', serviceId);
-  if (service === undefined || isHalted(service) || releasingDeployment(history) !== deployment) return undefined;
+  if (service === undefined || isCutShort(service, release) || releasingDeployment(history) !== deployment)
+    return undefined;
   const isRolledBack = history.some(
     ({ number, origin }) => number > deployment.number && origin === Deployment_Origin.ROLLBACK,
   );

@@ -17,7 +17,6 @@ import {
 } from '../../../../api/index.js';
 import type { Random } from '../../../../base/index.js';
 import { rollbackReplacesFiles } from '../../../../specs/replaced-mounts.js';
-import { isHalted } from '../../../../specs/stops.js';
 import { rolledBack, startedStatus } from '../../../../specs/update-status.js';
 import type { ReadTransaction, WriteTransaction } from '../../../../store/index.js';
 import { automaticChange } from '../../../automation/model/index.js';
@@ -34,7 +33,7 @@ import {
 import { markRevision, revisionsOfVersion } from '../../manager/history/stack-revision.js';
 import { releaseOf, type Beginning } from './begin.js';
 import { mayStartOld } from './old-task.js';
-import { canCompare, isLeaving, isOfRelease } from './tasks.js';
+import { canCompare, isCutShort, isLeaving, isOfRelease } from './tasks.js';
 
 export function putUpdateRelease(tx: WriteTransaction, random: Random, serviceId: string, release: Release): void {
   UPDATE_RELEASES.put(tx, random, create(DeployedServiceSchema, { serviceId, release }));
@@ -63,7 +62,7 @@ export function isInForce(tx: ReadTransaction, service: Service, release: Releas
   const { previousSpec } = service;
   const hasWayBack =
     previousSpec !== undefined && !isOfRelease(release, previousSpec.task) && !rollbackReplacesFiles(service);
-  if (!hasWayBack || isHalted(service) || !isSingleUpdate(tx, service)) return false;
+  if (!hasWayBack || isCutShort(service, release) || !isSingleUpdate(tx, service)) return false;
   if (release.step < Release_Step.WATCH) return !isPaused(service);
   if (release.step !== Release_Step.WATCH) return release.step === Release_Step.DOUBT;
   const isUnjudged = release.unjudged !== Release_Symptom.NO_SYMPTOM;

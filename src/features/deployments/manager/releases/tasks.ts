@@ -12,12 +12,13 @@ import {
 } from '../../../../api/index.js';
 import { isLive, replicaKey } from '../../../../specs/replicas.js';
 import { replicaCountOf } from '../../../../specs/scaling.js';
+import { isHalted } from '../../../../specs/stops.js';
 import { startsFirst } from '../../../../specs/update-order.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { runningTasks } from '../../../proxy/manager/index.js';
 import { enabledProxy, hasStickySessions, hostsOf } from '../../../proxy/model/index.js';
 import { countsTasks } from '../../../proxy/model/site-states.js';
-import { taskDigest } from '../../../stacks/model/index.js';
+import { isWatched, taskDigest } from '../../../stacks/model/index.js';
 
 /** A release, with the deployment and the service that it belongs to. */
 export interface Subject {
@@ -29,6 +30,11 @@ export interface Subject {
 
 export function isOfRelease(release: Pick<Release, 'taskDigest'>, spec: TaskSpec | undefined): boolean {
   return taskDigest(spec) === release.taskDigest;
+}
+
+/** Whether a stop has ended a rollout. A watch outlasts it, because the same version starts again. */
+export function isCutShort(service: Service, release: Release): boolean {
+  return isHalted(service) && !isWatched(release);
 }
 
 /** The tasks that run, and are meant to keep running. */
