@@ -37,6 +37,7 @@ const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
 const TICK_MS = 100;
 const GOOD: Answer = { status: 200 };
 const ERROR: Answer = { status: 500 };
+const MISSING: Answer = { status: 404 };
 const COUNTS = /\d+ of \d+ requests failed in the new version, \d+ of \d+ in the old/;
 const PAUSES = { 'com.swarmkit.stack.on-failure': 'pause' };
 
@@ -403,6 +404,61 @@ describe('another domain in the label', () => {
     await run(update('shop.test,shpo.test'));
     await pass(10_000);
     expect(await run(update('shop.test'))).toMatchObject({ code: 0 });
+  });
+});
+
+describe.each<[string, Shop]>([
+  ['stops first', { order: STOP_FIRST }],
+  ['has no visitors', { rate: 0 }],
+  ['is sticky', { labels: { 'com.swarmkit.host.sticky': 'true' } }],
+])('one replica that %s', (_what, shop) => {
+  it('goes back if its page is missing in the new version, also at a second try', async () => {
+    const { app, deploy, images, revisions } = await begin(shop);
+    app.ofNew = () => MISSING;
+    for (let tries = 0; tries < 2; tries++) {
+      const { code, err } = await deploy('web:2');
+      expect([code, images()]).toEqual([1, 'web:1']);
+      expect(err).toMatch(
+        /shop.test answers 404, but it worked before[^]*com.swarmkit.host.check [^]*back on revision/,
+      );
+    }
+    expect(revisions()[1]).toBe('failed');
+  });
+
+  it.each([
+    ['it', 'web:2'],
+    ['another service', 'web:1'],
+  ])('is not blamed for a page that has gone unnoticed before %s is deployed', async (_which, image) => {
+    const { app, deploy } = await begin(shop);
+    Object.assign(app, { ofNew: () => MISSING, ofOld: () => MISSING });
+    expect(await deploy(image, { database: 'redis:2' })).toMatchObject({ code: 0 });
+  });
+});
+
+describe('a missing page that is not compared', () => {
+  it('stays failed with failure_action: pause', async () => {
+    const { app, deploy, pass, revisions } = await begin({ order: STOP_FIRST, labels: PAUSES });
+    app.ofNew = () => MISSING;
+    expect(await deploy('web:2')).toMatchObject({ code: 1 });
+    await pass(60_000);
+    expect(revisions()).toEqual(['good', 'failed']);
+    expect(await deploy('web:2')).toMatchObject({ code: 1 });
+  });
+
+  it('may go if it is no longer checked', async () => {
+    const { app, deploy } = await begin({ order: STOP_FIRST });
+    app.ofNew = () => MISSING;
+    expect(await deploy('web:2', { labels: { 'com.swarmkit.host.check': 'false' } })).toMatchObject({ code: 0 });
+  });
+
+  it('fails neither a rollback to a version without it, nor the next release', async () => {
+    const { app, deploy, run, pass, images } = await begin({ order: STOP_FIRST });
+    expect(await deploy('web:2')).toMatchObject({ code: 0 });
+    app.ofOld = () => MISSING;
+    expect(await run('stack rollback shop --yes')).toMatchObject({ code: 0 });
+    await pass(10_000);
+    app.ofNew = () => MISSING;
+    expect([(await deploy('web:3')).code, images()]).toEqual([0, 'web:3']);
   });
 });
 

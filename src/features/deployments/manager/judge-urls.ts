@@ -1,6 +1,8 @@
 import {
+  createdMs,
   DeployedService_Change,
   DeployedService_State,
+  Deployment_Origin,
   Deployment_State,
   msFromTimestamp,
   UrlCheck_State,
@@ -19,12 +21,14 @@ const RECORDED_MAX = 100;
 /**
  * Starts or continues the checks of the services' URLs, and returns the results so far. A new `id` starts them again.
  * @param changedMs when the services were changed. A URL that was already failing before then gives only a warning.
+ * @param pagesMs a service whose tasks were all replaced since this time must not answer 404 where it had a page.
  */
 export type CheckUrls = (
   tx: ReadTransaction,
   id: string,
   services: readonly Service[],
   changedMs: number,
+  pagesMs: number,
 ) => readonly UrlCheck[];
 
 /**
@@ -48,6 +52,7 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
     [stack, number, ...versions].join(),
     services,
     isRetry(tx, judged) ? 0 : msFromTimestamp(judged.startedAt),
+    pagesMsOf(tx, judged),
   );
   const works = ({ state }: UrlCheck): number => Number(state === UrlCheck_State.ANSWERED);
   const urls = all.toSorted((a, b) => works(a) - works(b)).slice(0, RECORDED_MAX);
@@ -71,6 +76,14 @@ export function judgeUrls(tx: ReadTransaction, judged: Deployment, check: CheckU
 function isRetry(tx: ReadTransaction, { stack, services }: Deployment): boolean {
   const isUnchanged = services.every(({ change }) => change === DeployedService_Change.UNCHANGED);
   return isUnchanged && revisionsOf(tx, stack).at(-1)?.state === 'failed';
+}
+
+/** When the judged version was deployed. A rollback need not keep a page, because its version may be older than that. */
+function pagesMsOf(tx: ReadTransaction, deployment: Deployment): number {
+  const { stack, origin, startedAt } = deployment;
+  if (origin === Deployment_Origin.ROLLBACK || origin === Deployment_Origin.AUTOMATIC_ROLLBACK) return Infinity;
+  const retried = isRetry(tx, deployment) ? revisionsOf(tx, stack).at(-1) : undefined;
+  return retried === undefined ? msFromTimestamp(startedAt) : createdMs(retried.resource);
 }
 
 function withUrlState(

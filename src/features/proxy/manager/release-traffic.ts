@@ -14,9 +14,11 @@ import { noRequests, sumOf } from '../model/request-counts.js';
 import { siteStates } from '../model/site-states.js';
 import {
   answerText,
+  isPage,
   isServerError,
   MAINTENANCE_STATUS,
   NO_ANSWER,
+  NOT_FOUND,
   UNAVAILABLE,
   type Admission,
 } from '../model/url-checks.js';
@@ -35,10 +37,7 @@ const KEPT_MS = 15_000;
 /** The states of an admission, from the one that decides first. */
 const PRECEDENCE = ['failed', 'failing', 'pending', 'excused'] as const;
 
-const { SKIPPED, FAILED } = UrlCheck_State;
-
-const NOT_FOUND = 404;
-const ERROR = 500;
+const { ANSWERED, SKIPPED, FAILED } = UrlCheck_State;
 
 const PASSED: Admission = { state: 'passed', answer: '' };
 const PENDING: Admission = { state: 'pending', answer: '' };
@@ -177,26 +176,26 @@ export class ReleaseTraffic {
   #admissionAt(site: WatchedSite, task: Task, peer: Task): Admission {
     const { spec } = site.service;
     const nowMs = this.deps.clock.monotonicMs();
-    const stateOf = ({ sinceMs, answer }: Asked): UrlCheck_State =>
-      checkState(answer, { spec, hasWorked: true, wasFailing: false, startedMs: sinceMs, nowMs });
+    const stateOf = ({ sinceMs: startedMs, answer }: Asked, hadPage: boolean, mustAnswer = false): UrlCheck_State =>
+      checkState(answer, { spec, hasWorked: true, wasFailing: false, hadPage, mustAnswer, startedMs, nowMs });
     const own = this.#ask(siteOfTask(site, task.id));
+    // A page that only the new version has is no fault of the old task in a doubt.
+    const isNew = sameProgram(task.spec, spec?.task);
+    const alone = stateOf(own, isNew);
     // On a busy node, the check of a task that hangs takes so long that its result gets lost.
-    const isLost = stateOf(own) === SKIPPED;
-    const status = isLost ? NO_ANSWER : own.answer?.status;
+    const status = alone === SKIPPED ? NO_ANSWER : own.answer?.status;
     if (status === undefined) return PENDING;
     if (status === MAINTENANCE_STATUS) this.#closed.add(site.service.id);
-    const isMissing = status === NOT_FOUND && sameProgram(task.spec, spec?.task);
-    if (status === MAINTENANCE_STATUS || !(isMissing || isServerError(status))) return PASSED;
+    if (status === MAINTENANCE_STATUS || alone === ANSWERED) return PASSED;
     const ofPeer = this.#ask(siteOfTask(site, peer.id));
     const peerStatus = ofPeer.answer?.status ?? 0;
-    if (peerStatus === 0 && (isLost || isMissing)) return stateOf(ofPeer) === SKIPPED ? PASSED : PENDING;
-    // Many a service has no front page at all.
-    if (isMissing && peerStatus >= 400) return PASSED;
+    const needsPeer = alone === SKIPPED || status === NOT_FOUND;
+    if (needsPeer && peerStatus === 0) return stateOf(ofPeer, false) === SKIPPED ? PASSED : PENDING;
+    const state = stateOf(own, isNew && isPage(peerStatus), true);
+    if (state === ANSWERED) return PASSED;
     if (isServerError(peerStatus)) return { state: 'excused', answer: '' };
-    const askedMs = isLost ? nowMs : (own.answer?.askedMs ?? nowMs);
-    const answer = { status: Math.max(status, ERROR), askedMs, sinceMs: own.sinceMs, failures: 1 };
-    const text = answerText({ url: site.target?.url ?? site.url, status });
-    return { state: stateOf({ ...own, answer }) === FAILED ? 'failed' : 'failing', answer: text };
+    const answer = answerText({ url: site.target?.url ?? site.url, status });
+    return { state: state === FAILED ? 'failed' : 'failing', answer };
   }
 
   /** Requests a check that is due, and returns the last answer since the first request. */

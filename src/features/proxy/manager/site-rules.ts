@@ -11,7 +11,7 @@ import {
 } from '../../../api/index.js';
 import { MINUTE_MS } from '../../../base/index.js';
 import { checkTimeoutMsOf, START_TIMEOUT_MS } from '../model/labels.js';
-import { isServerError, MAINTENANCE_STATUS, NO_ANSWER } from '../model/url-checks.js';
+import { isPage, isServerError, MAINTENANCE_STATUS, NO_ANSWER, NOT_FOUND } from '../model/url-checks.js';
 import { WINDOW_MS } from './traffic.js';
 
 /** The statuses of a program that is still starting, from Traefik or from the program itself. */
@@ -56,25 +56,33 @@ interface DeploymentWait {
   readonly hasWorked: boolean;
   /** Whether the URL has failed without a break since before the deployment or restore. */
   readonly wasFailing: boolean;
+  /** Whether the other version has a page at the URL. Only then is 404 a failure: many a service has no front page. */
+  readonly hadPage: boolean;
+  /** Whether a check that gets lost counts as one without an answer. Otherwise the URL is skipped. */
+  readonly mustAnswer?: boolean;
   readonly startedMs: number;
   readonly nowMs: number;
 }
 
 /**
- * The state of a URL for which a deployment or a restore waits.
+ * The state of a URL for which a deployment, a joining task or a restore waits.
  * @param answer the last answer, if its request was sent after the wait had started.
  */
 export function checkState(answer: Answer | undefined, wait: DeploymentWait): UrlCheck_State {
-  const { spec, startedMs, nowMs } = wait;
+  const { spec, hadPage, mustAnswer, startedMs, nowMs } = wait;
   const { PENDING, ANSWERED, FAILED, SKIPPED } = UrlCheck_State;
-  if (answer !== undefined && !isServerError(answer.status)) return ANSWERED;
+  const isMissing = hadPage && answer?.status === NOT_FOUND;
+  if (answer !== undefined && !isServerError(answer.status) && !isMissing) return ANSWERED;
   const failure = failureState(answer, wait);
-  const failureTimeoutMs = STARTING_STATUSES.includes(answer?.status ?? 0) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
-  const defaultTimeoutMs = failure === FAILED ? failureTimeoutMs : TIMEOUT_MS.warning;
-  const deadlineMs = startedMs + (checkTimeoutMsOf(spec) ?? defaultTimeoutMs);
-  if (answer !== undefined && answer.askedMs >= deadlineMs) return failure;
-  const answerDueMs = answer === undefined ? startedMs : deadlineMs;
-  return nowMs - answerDueMs < UNCHECKED_MS ? PENDING : SKIPPED;
+  const deadlineMsOf = (status: number): number => {
+    const failureTimeoutMs = STARTING_STATUSES.includes(status) ? TIMEOUT_MS.starting : TIMEOUT_MS.error;
+    return startedMs + (checkTimeoutMsOf(spec) ?? (failure === FAILED ? failureTimeoutMs : TIMEOUT_MS.warning));
+  };
+  const answerDueMs = answer === undefined ? startedMs : deadlineMsOf(answer.status);
+  if (answer !== undefined && answer.askedMs >= answerDueMs) return failure;
+  if (nowMs - answerDueMs < UNCHECKED_MS) return PENDING;
+  if (!mustAnswer) return SKIPPED;
+  return nowMs < deadlineMsOf(NO_ANSWER) ? PENDING : failure;
 }
 
 /** The state that the URL gets if it still fails at the deadline. */
@@ -95,6 +103,30 @@ export function classifyFailures(stored: SiteStates, answers: ReadonlyMap<string
   const others = [...answers.keys()].filter((id) => !inMaintenance.includes(id));
   const failingSince = Object.fromEntries(others.map((id) => [id, stored.failingSince[id] ?? timestampFromMs(nowMs)]));
   return { inMaintenance, failingSince };
+}
+
+/** The last answer of a URL to this leader. */
+interface PageAnswer {
+  readonly url: string;
+  /** 0 if there is none. */
+  readonly status: number;
+  /** Whether the service's newest version runs, and so may have given the answer. */
+  readonly isOfNewest: () => boolean;
+}
+
+/** Finds the URLs that have a page, and since when others have been missing theirs. An error says nothing about that. */
+export function classifyPages(stored: SiteStates, answers: readonly PageAnswer[], nowMs: number) {
+  const known = new Set(stored.pages);
+  const found = { pages: [] as string[], missingSince: {} as SiteStates['missingSince'] };
+  for (const { url, status, isOfNewest } of answers) {
+    const isUnknown = status === 0 || isServerError(status);
+    if (isUnknown ? known.has(url) : isPage(status)) found.pages.push(url);
+    else if (isUnknown || status === NOT_FOUND) {
+      const since = known.has(url) && isOfNewest() ? timestampFromMs(nowMs) : stored.missingSince[url];
+      if (since !== undefined) found.missingSince[url] = since;
+    }
+  }
+  return found;
 }
 
 /** What the leader knows about a site, to decide whether it is down. */

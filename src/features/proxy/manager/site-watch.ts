@@ -17,6 +17,7 @@ import {
 import { instantOf, MINUTE_MS, runTogether, WakeUp, type Component } from '../../../base/index.js';
 import type { Reading } from '../../../manager/metrics/index.js';
 import { uptimeMs } from '../../../specs/replicas.js';
+import { sameProgram } from '../../../specs/task-dirty.js';
 import { runReconciler, type ReadTransaction, type ReconcilerDeps } from '../../../store/index.js';
 import { enabledProxy, labelledServices, type Route } from '../model/index.js';
 import { noRequests, RECENT_MINUTES, sumOf } from '../model/request-counts.js';
@@ -25,7 +26,7 @@ import { isServerError } from '../model/url-checks.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
 import { ReleaseTraffic } from './release-traffic.js';
 import { isStaying, runningTasks } from './routed-tasks.js';
-import { classifyFailures, failingAmong, outageStatus } from './site-rules.js';
+import { classifyFailures, classifyPages, failingAmong, outageStatus } from './site-rules.js';
 import { siteOfTask, watchedSites, type WatchedSite } from './watched-site.js';
 import { HISTORY_MINUTES, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
 import { UrlChecker, type CheckerDeps } from './url-checker.js';
@@ -40,7 +41,7 @@ export type SiteDeps = ReconcilerDeps & OutageDeps & Omit<CheckerDeps, 'nodeIds'
 
 /**
  * Sums up the proxies' request counters on the leader, and stores which sites are down. It checks a URL until the URL
- * has worked once, and after that only while it fails or its clients get errors.
+ * has worked once, and after that only before a new version, while it fails, or while its clients get errors.
  */
 export class SiteWatch implements Component {
   readonly checker: UrlChecker;
@@ -92,9 +93,17 @@ export class SiteWatch implements Component {
     const settings = this.deps.store.view(enabledProxy);
     const sites = settings && new Map(watchedSites(routes, settings).map((site) => [site.id, site]));
     if (sites?.size !== this.#sites?.size) this.#wakeUp.notify();
+    for (const site of sites?.values() ?? []) this.#askOldVersion(site);
     this.#sites = sites;
     const served = [...(sites?.values() ?? [])].filter(({ isRedirect }) => !isRedirect);
     this.#sitesOfServices = Map.groupBy(served, ({ service }) => service.id);
+  }
+
+  /** Checks a site once more before a new version takes over, which must not be blamed for a page that is gone by now. */
+  #askOldVersion(site: WatchedSite): void {
+    const old = this.#sites?.get(site.id)?.service;
+    if (old !== undefined && old !== site.service && !sameProgram(old.spec?.task, site.service.spec?.task))
+      this.checker.request(site, this.deps.clock.monotonicMs());
   }
 
   /** Adds a node's counters. */
@@ -165,6 +174,7 @@ export class SiteWatch implements Component {
       const states = {
         ...stored,
         ...results,
+        ...store.view((tx) => this.#examinePages(tx, [...sites.values()], stored)),
         failingReplicas,
         outages: await outagesOf(down, stored.outages, this.deps, signal),
         lastingErrors: await outagesOf(erring, stored.lastingErrors, this.deps, signal),
@@ -182,6 +192,7 @@ export class SiteWatch implements Component {
     const none = noRequests();
     const worked = new Set(stored.worked);
     const failing = new Set(stored.failing);
+    const pages = new Set(stored.pages);
     const outages = new Map(stored.outages.flatMap(({ routeIds, status }) => routeIds.map((id) => [id, status])));
     const found = { worked: [] as string[], failing: [] as string[], down: [] as DownSite[] };
     for (const site of sites) {
@@ -195,7 +206,9 @@ export class SiteWatch implements Component {
       const traffic = this.#traffic.get(id);
       const window = traffic?.window(monotonicMs) ?? none;
       const isHealthy = hasWorked && !isFailing && !outages.has(id) && !mayHaveFailures(window);
-      if (isHealthy) continue;
+      // The next deployment must know whether there is a page, also after an upgrade or with another path to check.
+      const isKnown = target === undefined || answer !== undefined || pages.has(target.url);
+      if (isHealthy && isKnown) continue;
       const tasks = runningTasks(tx, service.id);
       if (tasks.length === 0) continue;
       this.checker.request(site);
@@ -218,6 +231,15 @@ export class SiteWatch implements Component {
     const failed = sites.filter(({ id }) => found.failing.includes(id));
     const answers = new Map(failed.map((site) => [site.id, this.checker.answerOf(site)]));
     return { ...found, ...classifyFailures(stored, answers, nowMs) };
+  }
+
+  #examinePages(tx: ReadTransaction, sites: readonly WatchedSite[], stored: SiteStates) {
+    const answers = sites.flatMap((site) => {
+      const { target, service } = site;
+      const isOfNewest = () => runningTasks(tx, service.id).some(({ spec }) => sameProgram(spec, service.spec?.task));
+      return target ? { url: target.url, status: this.checker.answerOf(site)?.status ?? 0, isOfNewest } : [];
+    });
+    return classifyPages(stored, answers, this.deps.clock.nowMs());
   }
 
   /** The sites that keep failing many requests, unless they are down or closed, or a release judges them. */

@@ -1,5 +1,6 @@
 import {
   create,
+  createdMs,
   minuteText,
   msFromTimestamp,
   nameOf,
@@ -36,8 +37,9 @@ export class UrlWaits {
   /**
    * What the services' URLs have answered since the first call with this id. Call it again until no check is pending.
    * @param changedMs when the services were changed, by the wall clock. A failure that began earlier is only a warning.
+   * @param pagesMs a service whose tasks were all replaced since this time must not answer 404 where it had a page.
    */
-  check(tx: ReadTransaction, id: string, services: readonly Service[], changedMs = 0): UrlCheck[] {
+  check(tx: ReadTransaction, id: string, services: readonly Service[], changedMs = 0, pagesMs = Infinity): UrlCheck[] {
     const { clock, checker } = this.deps;
     const served = services.filter((one) => hasHostLabel(one.spec) && runningTasks(tx, one.id).length > 0);
     const settings = enabledProxy(tx);
@@ -47,6 +49,10 @@ export class UrlWaits {
     const routes = routesOf(tx).filter(({ service }) => served.some((one) => one.id === service.id));
     const states = siteStates(tx);
     const worked = new Set(states.worked);
+    const pages = new Set(states.pages);
+    const hadPage = (url: string, { id: serviceId }: Service): boolean =>
+      (pages.has(url) || msFromTimestamp(states.missingSince[url]) >= pagesMs) &&
+      runningTasks(tx, serviceId).every((task) => createdMs(task) >= pagesMs);
     const canCheck = isMonitored(tx);
     return watchedSites(routes, settings).flatMap((site) => {
       const { url: route, target, service } = site;
@@ -56,7 +62,11 @@ export class UrlWaits {
       const last = checker.answerOf(site);
       const answer = last !== undefined && last.askedMs >= startedMs ? last : undefined;
       const sinceMs = msFromTimestamp(states.failingSince[site.id]) || Infinity;
-      const past = { hasWorked: worked.has(site.id), wasFailing: sinceMs < changedMs };
+      const past = {
+        hasWorked: worked.has(site.id),
+        wasFailing: sinceMs < changedMs,
+        hadPage: hadPage(target.url, service),
+      };
       const state = checkState(answer, { spec: service.spec, ...past, startedMs, nowMs });
       if (state === UrlCheck_State.PENDING) checker.request(site, startedMs);
       const status = answer?.status === MAINTENANCE_STATUS ? UNAVAILABLE : (answer?.status ?? 0);

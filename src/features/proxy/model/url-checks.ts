@@ -15,6 +15,8 @@ export const BATCHES_MAX = { awaited: 4, background: 2 };
 /** The status that a URL check gets if its request has timed out. */
 export const NO_ANSWER = 599;
 
+export const NOT_FOUND = 404;
+
 export const UNAVAILABLE = 503;
 
 /** The status that a URL check gets for a 503 with `Retry-After`, by which a site says that it is closed on purpose. */
@@ -35,6 +37,11 @@ export interface Admission {
 
 export function isServerError(status: number): boolean {
   return status >= 500;
+}
+
+/** Whether the URL has a page, or redirects to one. */
+export function isPage(status: number): boolean {
+  return status > 0 && status < 400;
 }
 
 /** Such as `https://shop.example.org answers 502`. */

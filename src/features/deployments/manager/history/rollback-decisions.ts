@@ -18,7 +18,7 @@ import type { ReadTransaction } from '../../../../store/index.js';
 import { publishedPorts } from '../../../ports/model/index.js';
 import { hasHostLabel } from '../../../proxy/model/labels.js';
 import { urlFailureOf } from '../../../proxy/model/site-states.js';
-import { failedUrls } from '../../../proxy/model/url-checks.js';
+import { failedUrls, NOT_FOUND } from '../../../proxy/model/url-checks.js';
 import { withDataOf, withDueData } from '../../../secret-versions/manager/index.js';
 import {
   deploymentsOf,
@@ -180,6 +180,7 @@ export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
   if (releasesIn(view, services).some(({ step }) => step === Release_Step.WITHDRAWN)) return 'failed';
   if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
+  if (failedUrls(latest.urls).some(({ status }) => status === NOT_FOUND)) return 'failed';
   const urlFailure = urlFailureOf(tx, services);
   if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
   if (suspectRevisions(view).length > 0) return 'new';
