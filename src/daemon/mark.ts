@@ -3,7 +3,7 @@ import { makeDurableDirectory, type Disk } from '../base/index.js';
 type MarkName =
   /** From a peer's entry into a swarm until its program is given the node. */
   | 'forming'
-  /** From a start with `forceNewCluster` until one without. */
+  /** From a start with `forceNewCluster` until one without: see `forced-start.ts`. */
   | 'forced';
 
 /** An empty file in the node's directory. */

@@ -2,6 +2,7 @@ import { Code, isSwarmError, isUnspecifiedHost, refusal, splitHostPort, SwarmErr
 import { parseUnlockKey } from '../ca/index.js';
 import { isEngineInSwarm } from '../daemon/engine-swarm.js';
 import { withListenFlag } from '../daemon/flag-error.js';
+import { forceOnce } from '../daemon/forced-start.js';
 import { ENGINE_NODE_DIRECTORY, type CurrentNode } from '../daemon/local-node.js';
 import type { DaemonSettings } from '../daemon/settings.js';
 import type { World } from '../daemon/world.js';
@@ -28,22 +29,18 @@ export interface Start {
 
 /** Resumes the node in the state directory. If there is none, or it was removed, it joins a swarm or creates one. */
 export async function enterSwarm(start: Start, signal: AbortSignal): Promise<void> {
-  const { options, settings, world, local, current, seat } = start;
+  const { options, settings, world, local, current } = start;
   const directory = `${settings.stateDir}/${ENGINE_NODE_DIRECTORY}`;
-  const forced = new Mark(directory, 'forced', world.deps);
-  const isAsked = options.forceNewCluster === true;
-  if (!isAsked) await forced.clear();
-  // An option that was left on would erase what others have accepted since. Only peers can be asked for that.
-  const isLeftOn = (seat?.peers.length ?? 1) === 1 && (await forced.isSet());
-  await enter(start, directory, isAsked && !isLeftOn, signal);
+  const forced = await forceOnce(directory, options.forceNewCluster === true, world.deps);
+  await enter(start, directory, forced.forces, signal);
   const hasOthers = (current.node?.group()?.status().members.length ?? 0) > 1;
-  if (isLeftOn && hasOthers && local.status().state === 'pending') {
+  if (forced.isLeftOn && hasOthers && local.status().state === 'pending') {
     throw refusal(
       'forceNewCluster: an earlier start has used it, and the managers that have joined since may have later ' +
-        `changes: start them, and leave it out. If they are lost too, remove ${forced.path}`,
+        `changes: start them, and leave it out. If they are lost too, remove ${forced.markPath}`,
     );
   }
-  if (isAsked) await forced.set();
+  await forced.noteSuccess();
 }
 
 async function enter(start: Start, directory: string, forceNewCluster: boolean, signal: AbortSignal): Promise<void> {

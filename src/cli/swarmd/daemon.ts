@@ -19,8 +19,8 @@ import { engineTls } from '../../daemon/engine-access.js';
 import { checkEngineSwarm } from '../../daemon/engine-swarm.js';
 import { runEngine } from '../../daemon/engine.js';
 import { withListenFlag } from '../../daemon/flag-error.js';
+import { forceOnce } from '../../daemon/forced-start.js';
 import { createLocalNode, ENGINE_NODE_DIRECTORY } from '../../daemon/local-node.js';
-import { Mark } from '../../daemon/mark.js';
 import { raftTiming } from '../../daemon/raft-timing.js';
 import { checkSocketPath } from '../../daemon/socket-path.js';
 import { createWorld, type World } from '../../daemon/world.js';
@@ -73,7 +73,7 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     const restored = await restoreFromFlags(flags, world, signal);
     await importFromFlags(flags, nodeDirectory(flags), resumption(flags).unlockKey, world, signal).catch(withRemedy);
     await checkForcedState(flags, nodeDirectory(flags), world.deps.disk);
-    const start = { ...flags, forceNewCluster: await forcesOnce(flags, observation.ready, world) };
+    const start = { ...flags, forceNewCluster: await isForced(flags, observation.ready, world) };
     if (flags.engineApi === undefined)
       await runNode(start, restored?.unlockKey, withLinks(world, dashboard), observation, signal);
     else await runWithEngineApi(start, flags.engineApi, withLinks(world, dashboard), observation, signal);
@@ -89,23 +89,17 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   }
 }
 
-/** Whether this start forces a new cluster. A flag that stays in a unit would erase what others have accepted since. */
-async function forcesOnce(flags: DaemonFlags, ready: Promise<void>, { deps }: World): Promise<boolean> {
-  const forced = new Mark(nodeDirectory(flags), 'forced', deps);
-  if (flags.forceNewCluster !== true) {
-    await forced.clear();
-    return false;
-  }
-  if (await forced.isSet()) {
-    deps.log.warn({}, `an earlier start has used --force-new-cluster: to use it again, remove ${forced.path}`);
-    return false;
-  }
+/** Whether this start forces a new cluster. A unit cannot answer a refusal, so a flag that was left on is only logged. */
+async function isForced(flags: DaemonFlags, ready: Promise<void>, { deps }: World): Promise<boolean> {
+  const forced = await forceOnce(nodeDirectory(flags), flags.forceNewCluster === true, deps);
+  if (forced.isLeftOn)
+    deps.log.warn({}, `an earlier start has used --force-new-cluster: to use it again, remove ${forced.markPath}`);
   ready
-    .then(() => forced.set())
+    .then(forced.noteSuccess)
     .catch((error: unknown) =>
       deps.log.error({ error: errorText(error) }, 'leave out --force-new-cluster at the next start'),
     );
-  return true;
+  return forced.forces;
 }
 
 /** Text for terminals, JSON for everything else. */

@@ -73,7 +73,7 @@ function obstacleToCreating(own: Greeting, address: string, answer: Greeting | E
 
 /**
  * What a peer with a directory does with `forceNewCluster`, which erases all that only the others have. As for a new
- * swarm, all of them must have said that they have nothing. So the option does no harm if it stays on.
+ * swarm, all of them must have said that they have nothing.
  */
 export function forcedStep(
   own: Greeting,

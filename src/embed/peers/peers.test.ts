@@ -60,6 +60,27 @@ describe('peers', () => {
     await expect(start({ peers })).rejects.toThrow(/^peers: none is a free address .*address already in use/);
   }, 60_000);
 
+  it('erase nothing when forceNewCluster stays in the options, and the list has lost a peer', async () => {
+    const [a = '', b = '', c = ''] = await newPeers(3);
+    const [ofA, ofC] = [newDirectory(), newDirectory()];
+    const forced = { stateDir: ofA, advertise: a, forceNewCluster: true };
+    await (await start({ peers: [a], stateDir: ofA })).close();
+    const peers = [a, b, c];
+    const [first, second, third] = await Promise.all([
+      start({ ...forced, peers }),
+      start({ peers, advertise: b }),
+      start({ peers, advertise: c, stateDir: ofC }),
+    ]);
+    await first.close();
+    await third.client.configs.create({ name: 'meanwhile', data: 'x' });
+    await Promise.all([second.close(), third.close()]);
+
+    void start({ peers: [a, b], advertise: b });
+    await expect(start({ ...forced, peers: [a, b] })).rejects.toThrow(/^forceNewCluster: an earlier start has used it/);
+    const [again] = await Promise.all([start({ ...forced, peers }), start({ peers, advertise: c, stateDir: ofC })]);
+    expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
+  }, 120_000);
+
   it('say that their secrets differ', async () => {
     const peers = await newPeers(2);
     const starts = [start({ peers }), start({ peers, secret: `${secret}!` })];
