@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 
 import {
+  containerOfSpec,
   create,
   Deployments,
   isRunnable,
@@ -10,7 +11,7 @@ import {
   UpdateConfig_UpdateOrder,
   type Task,
 } from '../../../src/api/index.js';
-import { NEVER } from '../../../src/base/index.js';
+import { DAY_MS, NEVER } from '../../../src/base/index.js';
 import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { deploymentRow } from '../../../src/dashboard/deployments.js';
 import { MAINTENANCE_STATUS } from '../../../src/features/proxy/model/url-checks.js';
@@ -459,6 +460,45 @@ describe('a missing page that is not compared', () => {
     await pass(10_000);
     app.ofNew = () => MISSING;
     expect([(await deploy('web:3')).code, images()]).toEqual([0, 'web:3']);
+  });
+});
+
+describe('a new task that stops the old one first, and is not healthy in the time that its check allows', () => {
+  const ALLOWED_MS = 15_000;
+  const container = (...env: string[]) => ({ env, labels: { 'com.swarmkit.first-start': 'patient' } });
+  const envOf = ({ spec }: Task): string => containerOfSpec(spec)?.env.join() ?? '';
+
+  async function stoppingFirst(healthyMsOf: (task: Task) => number) {
+    const world = await begin({ order: STOP_FIRST, container: container(), rate: 1 });
+    world.app.script = (task) =>
+      task.serviceAnnotations?.name === 'shop_web'
+        ? { firstStart: { healthyMs: healthyMsOf(task), allowedMs: ALLOWED_MS } }
+        : {};
+    return world;
+  }
+
+  it('goes back within a minute if only settings have changed', async () => {
+    const { deploy, seen, tasksOf } = await stoppingFirst((task) => (envOf(task) === '' ? 1_000 : DAY_MS));
+    const { err } = await deploy('web:1', { container: container('DB_HOST=bd') });
+    expect(err).toMatch(/has never been healthy[^]*back on revision 1/);
+    expect(tasksOf('shop_web').map(envOf)).toEqual(['']);
+    expect(seen.failed).toBeLessThan(60);
+  });
+
+  it('may be as slow as the last one', async () => {
+    const { deploy } = await stoppingFirst(() => 200_000);
+    expect(await deploy('web:2')).toMatchObject({ code: 0 });
+    expect(await deploy('web:2', { container: container('MODE=fast') })).toMatchObject({ code: 0 });
+  });
+
+  it.each<[string, string, Shop]>([
+    ['a new image', 'web:2', {}],
+    ['another command', 'web:1', { container: { ...container(), args: ['migrate-and-serve'] } }],
+    ['a variable that asks for that', 'web:1', { container: container('RUN_MIGRATIONS=1') }],
+    ['a new image of its database', 'web:1', { container: container('MODE=fast'), database: 'redis:2' }],
+  ])('may migrate for minutes with %s', async (_what, image, changes) => {
+    const { deploy } = await stoppingFirst(() => 500_000);
+    expect(await deploy(image, changes)).toMatchObject({ code: 0 });
   });
 });
 

@@ -54,6 +54,9 @@ const ALLOCATION_MS = 15 * SECOND_MS;
  */
 const REJOIN_MS = 120 * SECOND_MS;
 
+/** Code that has started before may be overdue for several such starts. Many a health check allows less than one. */
+const SAME_CODE = { starts: 3, minMs: 30 * SECOND_MS };
+
 /** What judging reads of the swarm at one moment. */
 export interface SwarmSnapshot {
   readonly serviceOf: (id: string) => Service | undefined;
@@ -69,6 +72,8 @@ export interface DeploymentContext {
   readonly startedMs: number;
   /** Whether a label asks for rollbacks. Updates are then judged by their strictest deadlines. */
   readonly goesBack: boolean;
+  /** Whether any service may migrate data at its start. The others may wait for that, and a rollback would stop it. */
+  readonly hasNewCode: () => boolean;
 }
 
 /** The tasks of a service, grouped by what they say about the deployment. */
@@ -190,12 +195,14 @@ function hasStaleStatus(task: Task, { nodes, nowMs }: Pick<SwarmSnapshot, 'nodes
 }
 
 function classifyTasks(
-  { isJob, change }: DeployedService,
+  entry: DeployedService,
   service: Service,
   hasDeployedSpec: boolean,
   { tasksOf, nodes, nowMs }: SwarmSnapshot,
-  { startedMs, goesBack }: DeploymentContext,
+  context: DeploymentContext,
 ): ClassifiedTasks {
+  const { isJob, change } = entry;
+  const { startedMs } = context;
   const run = service.jobStatus?.jobIteration?.index ?? 0n;
   const all = isJob ? tasksOf(service.id).filter((task) => jobRunOf(task) === run) : tasksOf(service.id);
   const check = new DirtyCheck();
@@ -207,10 +214,9 @@ function classifyTasks(
   const isWritten = hasDeployedSpec && change !== DeployedService_Change.UNCHANGED;
   const isNew = (task: Task): boolean =>
     createdMs(task) >= startedMs || (isWritten && isOfCurrentVersion(service, task));
-  const graceMs = goesBack && change === DeployedService_Change.UPDATED ? 0 : THRESHOLDS.deployment.overdueMs;
   const mayRejoin = memberOf(service) !== undefined && Math.abs(nowMs - startedMs) < REJOIN_MS;
   const hasHadTime = (task: Task): boolean =>
-    Math.abs(nowMs - statusMs(task)) >= graceMs && !(mayRejoin && statusMs(task) < startedMs);
+    Math.abs(nowMs - statusMs(task)) >= graceMsOf(entry, context) && !(mayRejoin && statusMs(task) < startedMs);
   const ended = deployed.filter((task) => hasEndedItself(task) && isNew(task) && !(isJob && isComplete(task)));
   const hasMemberCrashed =
     memberOf(service) !== undefined && change === DeployedService_Change.UPDATED && ended.length > 0;
@@ -230,6 +236,15 @@ function classifyTasks(
       taskState(task) === TaskState.RUNNING &&
       (hasHealthCheck(task.spec) || uptimeMs(task, nowMs) >= THRESHOLDS.deployment.steadyMs),
   };
+}
+
+/** How long a patient task may be overdue. If it has stopped the old one first, its service is down for that long. */
+function graceMsOf({ change, oldStartMs }: DeployedService, { goesBack, hasNewCode }: DeploymentContext): number {
+  const { overdueMs } = THRESHOLDS.deployment;
+  if (change !== DeployedService_Change.UPDATED) return overdueMs;
+  if (goesBack) return 0;
+  if (!oldStartMs || hasNewCode()) return overdueMs;
+  return Math.min(overdueMs, Math.max(SAME_CODE.minMs, SAME_CODE.starts * oldStartMs));
 }
 
 /**

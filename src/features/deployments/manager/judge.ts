@@ -11,6 +11,7 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { lacksNode, stackSettings } from '../../stacks/model/index.js';
 import { judgeReleases } from './judge-releases.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
+import { getsNewCode } from './new-code.js';
 
 const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = DeployedService_State;
 
@@ -27,6 +28,7 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
   const context = {
     startedMs: msFromTimestamp(deployment.startedAt),
     goesBack: stackSettings(current)?.goesBack === true,
+    hasNewCode: () => deployment.services.some((entry) => getsNewCode(entry, snapshot.serviceOf(entry.serviceId))),
   };
   const judged = judgeReleases(deployment.services.map((entry) => judgeService(entry, snapshot, context)));
   // A service that waits for a node that is down counts as done only once all others are done, because they may depend

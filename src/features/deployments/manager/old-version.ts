@@ -1,4 +1,5 @@
 import {
+  createdMs,
   hasEnded,
   statusMs,
   TaskState,
@@ -10,7 +11,7 @@ import {
 import { replicasOf } from '../../../specs/replicas.js';
 import { taskDigest } from '../../stacks/model/index.js';
 
-type OldVersion = Pick<DeployedService, 'oldDigest' | 'oldStoppedMs'>;
+type OldVersion = Pick<DeployedService, 'oldDigest' | 'oldStoppedMs' | 'oldStartMs'>;
 
 /**
  * Notes what becomes of the version that a deployment replaces. An automatic rollback needs to know, and a new version
@@ -25,5 +26,6 @@ export function oldVersionOf(known: OldVersion, service: Service, oldTasks: read
   return {
     oldDigest: known.oldDigest || taskDigest(running?.spec),
     oldStoppedMs: known.oldStoppedMs || (firstEndMs === Infinity ? 0 : firstEndMs),
+    oldStartMs: known.oldStartMs || (running ? Math.max(1, statusMs(running) - createdMs(running)) : 0),
   };
 }
