@@ -502,6 +502,25 @@ describe('a new task that stops the old one first, and is not healthy in the tim
   });
 });
 
+it.each([
+  ['fail', { status: 504 }],
+  ['get lost', { status: 0 }],
+])('calls a version good only after its watch, if the checks of both versions %s', async (_how, overloaded) => {
+  const { cluster, app, submit, reach, pass, revisions } = await begin({ rate: 2 });
+  Object.assign(app, { ofNew: () => overloaded, ofOld: () => overloaded });
+  await submit('web:2');
+  await reach(WATCH);
+  // Lost checks are skipped after 30 s, whereas failing ones would fail the deployment in the end.
+  await pass(overloaded.status === 0 ? 45_000 : 0);
+  Object.assign(app, { ofNew: () => GOOD, ofOld: () => GOOD });
+  await pass(90_000);
+  expect(revisions()).toEqual(['good', 'new']);
+  expect(cluster.view((tx) => revisionsOf(tx, 'shop')).at(-1)?.hasRun).toBe(true);
+  await reach(OVER);
+  await pass(10_000);
+  expect(revisions()).toEqual(['good', 'good']);
+});
+
 it('does not count maintenance pages', async () => {
   const { app, deploy, images, pass, release } = await begin();
   app.ofNew = () => ({ status: MAINTENANCE_STATUS });

@@ -8,10 +8,12 @@ import {
   nameOf,
   PortConfig_PublishMode,
   Release_Step,
+  UrlCheck_State,
   type Release,
   type Service,
   type ServiceSpec,
   type TrackedService,
+  type UrlCheck,
 } from '../../../../api/index.js';
 import { THRESHOLDS } from '../../../../specs/replicas.js';
 import type { ReadTransaction } from '../../../../store/index.js';
@@ -25,6 +27,7 @@ import {
   firstOfWatch,
   isSingleRequest,
   isFinished,
+  isWatched,
   pausesOnFailure,
   recoveryMs,
   releaseOfVersion,
@@ -191,7 +194,7 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (leastMs < 0) return undefined;
   if (urlFailure === 'never-worked') return 'ran';
   const awaitsUrls = isSingleRequest(latest) && !isFinished(latest) && services.some(({ spec }) => hasHostLabel(spec));
-  if (awaitsUrls) return 'ran';
+  if (awaitsUrls || services.some((service) => isUnproven(view, service))) return 'ran';
   // A service that has crashed under an earlier revision has yet to prove that it has recovered.
   if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
@@ -222,6 +225,13 @@ function failsInBothVersions(view: StackView, plan: RollbackChanges): boolean {
   const changesOthers =
     plan.created.length > 0 || plan.changed.some(({ now }) => !images.has(imageOfSpec(now.spec?.task)));
   return failing.length > 0 && excused.length === failing.length && !changesOthers;
+}
+
+/** Whether the service's checks could not tell its versions apart, as during an overload, and its watch still may. */
+function isUnproven(view: StackView, service: Service): boolean {
+  const [release] = releasesIn(view, [service]);
+  const isSkipped = (url: UrlCheck): boolean => url.service === nameOf(service) && url.state === UrlCheck_State.SKIPPED;
+  return isWatched(release) && (release?.haveBothFailed === true || view.latest.urls.some(isSkipped));
 }
 
 function releasesIn({ tx, latest }: StackView, services: readonly Service[]): readonly Release[] {
