@@ -521,6 +521,15 @@ it.each([
   expect(revisions()).toEqual(['good', 'good']);
 });
 
+it('records no revision for a rollback that changes nothing', async () => {
+  const { app, deploy, run, revisions } = await begin();
+  app.ofNew = () => ERROR;
+  await deploy('web:2');
+  for (const flags of ['', ' --to 1', ' --to 3'])
+    expect(await run(`stack rollback shop --yes${flags}`)).toMatchObject({ code: 0 });
+  expect(revisions()).toHaveLength(3);
+});
+
 it('does not count maintenance pages', async () => {
   const { app, deploy, images, pass, release } = await begin();
   app.ofNew = () => ({ status: MAINTENANCE_STATUS });

@@ -207,6 +207,8 @@ export function writeRollback(tx: WriteTransaction, wanted: Rollback, deps: Roll
   storeRestored(tx, [...updates, ...creations], services, wanted);
   const after = servicesOfStack(tx, stack);
   checkNoSecondWriter(tx, creations, after, wanted);
+  if (failure === undefined && newest !== undefined && [services, after].every((all) => matchesServices(newest, all)))
+    return switches;
   const remaining = failure && rollbackChanges(target, after);
   const isComplete = remaining === undefined || remaining.changed.length + remaining.created.length === 0;
   recordRevision(tx, deps.random, { stack, services: after, ...(isComplete && { from: target.number }) });
