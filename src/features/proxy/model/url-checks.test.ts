@@ -12,3 +12,9 @@ it.each([
   const route = create(ListedRouteSchema, { url: 'https://a.test', port: 80, problem });
   expect(currentProblem(route, [create(UrlCheckSchema, { route: route.url, status })])).toBe(stays ? problem : '');
 });
+
+it('does not repeat an outage beside the check that has failed', () => {
+  const route = create(ListedRouteSchema, { url: 'https://a.test', problem: 'it answers 500', isDown: true });
+  expect(currentProblem(route, [create(UrlCheckSchema, { route: route.url, status: 500 })])).toBe('');
+  expect(currentProblem(route, [])).toBe('it answers 500');
+});

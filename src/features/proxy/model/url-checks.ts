@@ -93,9 +93,11 @@ export function refusedPortText(port: number): string {
 
 /**
  * The route's problem, or empty if it is outdated. A refused port and an outage are outdated once a URL check has got
- * an answer: the proxies try the ports only every 15 s, and their counters hold the failed requests even longer.
+ * an answer: the proxies try the ports only every 15 s, and their counters hold the failed requests even longer. An
+ * outage is also left out beside a check that has failed, which says the same.
  */
 export function currentProblem({ url, port, problem, isDown }: ListedRoute, checks: readonly UrlCheck[]): string {
-  const hasAnswered = checks.some(({ route, status }) => route === url && status > 0 && status < 500);
-  return hasAnswered && (isDown || problem === refusedPortText(port)) ? '' : problem;
+  const status = checks.find((check) => check.route === url && check.status > 0)?.status;
+  if (status === undefined) return problem;
+  return (problem === refusedPortText(port) ? !isServerError(status) : isDown) ? '' : problem;
 }
