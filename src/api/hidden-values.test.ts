@@ -57,6 +57,20 @@ test.each([
   expect(textMask(spec, spec)(shown)).toBe(shown);
 });
 
+test.each([
+  ['put /srv/shop/uploads back on its node', 'put /srv/shop/uploads back on its node'],
+  ['put /srv/shop/media back on its node', 'put /srv/shop/media back on its node'],
+  ['GET /back-door, as other-user', 'GET (hidden), as (hidden)'],
+])('shows the paths of mounts, although variables have parts of them: %s', (given, shown) => {
+  const mounts = [
+    { type: Mount_Type.BIND, source: '/srv/shop/uploads', target: '/files' },
+    { type: Mount_Type.VOLUME, source: 'shop_media', target: '/media' },
+  ];
+  const env = ['UPLOADS=/uploads', 'MEDIA=/media', 'ADMIN=/back-door', 'USER=other-user'];
+  const spec = specOf({ image: 'web', env, mounts });
+  expect(textMask(spec, spec)(given)).toBe(shown);
+});
+
 test('shows the name of a volume that a backup job has in a variable', () => {
   const mounts = [{ type: Mount_Type.VOLUME, source: 'shop_spool' }];
   const spec = specOf({ image: 'restic', env: ['BACKUP_VOLUME=shop_spool', 'KEY=of-the-shop'], mounts });

@@ -52,7 +52,7 @@ export function masked<T>(value: T, rules: MaskRules = {}): T {
 /**
  * Returns a function that takes out of a text whatever {@link masked} hides in these messages.
  * @param spec its image stays readable: `postgres:17` is no quote of `POSTGRES_USER=postgres`. So do the names of its
- * volumes.
+ * volumes, and the paths of its mounts.
  */
 export function textMask(messages: unknown, spec?: TaskSpec): (text: string) => string {
   const mask = valueMask(messages, spec === undefined ? [] : [spec]);
@@ -86,12 +86,15 @@ export function valueMask(
   const containers = specs.flatMap((spec) => containerOfSpec(spec) ?? []);
   // The engine quotes a program that it cannot find, and that may be a whole command line.
   for (const { command, args } of containers) note((command[0] ?? args[0] ?? '').replace(/^\S*\s*/, ''));
-  const mounted = containers
-    .flatMap(({ mounts }) => mounts)
-    .flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []));
+  const mounts = containers.flatMap((container) => container.mounts);
+  const mounted = mounts.flatMap(({ type, source }) => (type === Mount_Type.VOLUME && source !== '' ? source : []));
+  // Anybody may see the paths of mounts, and remedies name them.
+  const isPath = (value: string): boolean =>
+    /^\/[^/]/.test(value) &&
+    mounts.some(({ source, target }) => `${source}/ ${target}/`.includes(value.replace(/\/?$/, '/')));
   // A backup job has the name of its volume in a variable.
   const isName = (value: string): boolean =>
-    mounted.includes(value) || containers.some(({ image }) => image.includes(value));
+    mounted.includes(value) || isPath(value) || containers.some(({ image }) => image.includes(value));
   const known = [...values].filter((value) => !isName(value));
   const volumes = mounted.filter((volume) => !known.some((value) => value.includes(volume)));
   // A name within a value would keep the value from being recognized.
