@@ -17,11 +17,13 @@ const PATIENTLY = { timeoutMs: STEP_TIMEOUT_MS };
 /** The example starts `psql` for each request. Above this many requests a second, its page leaves that out. */
 const DATABASE_RATE_MAX = 10;
 
-/** Shell commands that run before those of the example's scripts. */
+/** Shell commands that run before those of the example's scripts, and changes of its file. */
 export interface Faults {
   readonly page?: string;
   readonly serve?: string;
   readonly migrate?: string;
+  /** More keys of the service `web` in the Compose file. */
+  readonly web?: { readonly deploy?: object; readonly environment?: object; readonly healthcheck?: object };
 }
 
 export const COUNTS = /\d+ of \d+ requests failed in the new version, \d+ of \d+ in the old/;
@@ -54,7 +56,7 @@ export class ReleasedShop {
     return new ReleasedShop(swarm, checkout, requestsPerSecond);
   }
 
-  async deploy(version: number, replicas: number, { page = '', serve = '', migrate = '' }: Faults = {}) {
+  async deploy(version: number, replicas: number, { page = '', serve = '', migrate = '', web }: Faults = {}) {
     const { checkout, swarm } = this;
     const withoutDatabase = this.requestsPerSecond > DATABASE_RATE_MAX ? 'psql() { :; }' : '';
     const prefixes = { [PAGE]: `${withoutDatabase}\n${page}`, serve, migrate };
@@ -63,7 +65,8 @@ export class ReleasedShop {
       const changed = script.replace('shop 1', `shop ${version}`).replace('\n', () => `\n${prefix}\n`);
       await writeFile(`${checkout}/app/${path}`, changed);
     }
-    await writeFile(`${checkout}/compose.override.yaml`, `services: { web: { deploy: { replicas: ${replicas} } } }`);
+    const override = { services: { web: { ...web, deploy: { replicas, ...web?.deploy } } } };
+    await writeFile(`${checkout}/compose.override.yaml`, JSON.stringify(override));
     const files = `--file ${checkout}/compose.yaml --file ${checkout}/compose.override.yaml`;
     const { code, stdout, stderr } = await swarm.trySwarmctl(`stack deploy shop --yes ${files}`, PATIENTLY);
     return { code, text: stdout + stderr };
