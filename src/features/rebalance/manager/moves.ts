@@ -20,7 +20,7 @@ import { mayHoldUpDrain } from '../../../specs/preview-tasks.js';
 import { isLive } from '../../../specs/replicas.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import { taskWait, updateWait } from '../../../specs/waits.js';
-import { by, type Batch, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
+import { by, type Batch, type Index, type ReadTransaction, type WriteTransaction } from '../../../store/index.js';
 import { copiesOfTask, dataOfTask } from '../../data/model/index.js';
 import { withPortWait } from '../../proxy/model/port-wait.js';
 import {
@@ -41,6 +41,11 @@ const BACK_OFF_MS = 60_000;
 
 /** How often a drain checks whether the other members of a replicated group are healthy again. */
 const MEMBERS_POLL_MS = 1_000;
+
+const RUNNING_BY_SERVICE: Index<Task> = {
+  keys: (task) => (isLive(task) && taskState(task) === TaskState.RUNNING ? task.serviceId : undefined),
+  same: (a, b) => a.serviceId === b.serviceId && a.desiredState === b.desiredState && taskState(a) === taskState(b),
+};
 
 export interface MoveOptions {
   readonly reason: MoveReason;
@@ -212,9 +217,7 @@ export class Moves {
     if (isStartFirst(service)) return true;
     const mode = service.spec?.mode;
     const replicas = mode?.case === 'replicated' ? Number(mode.value.replicas) : 0;
-    const running = tx
-      .find('task', by.service(service.id))
-      .filter((task) => isLive(task) && taskState(task) === TaskState.RUNNING).length;
+    const running = tx.find('task', by.key(RUNNING_BY_SERVICE, service.id)).length;
     return running > replicas - moveLimit(service, this.#budgets.get(service.id) ?? 0);
   }
 

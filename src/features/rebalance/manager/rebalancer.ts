@@ -20,7 +20,7 @@ import {
   type Reconciler,
   type Store,
 } from '../../../store/index.js';
-import { immovableReason, isReplacement, movesOnJoin } from './move-rules.js';
+import { immovableReason, isReplacement, moveLimit, movesOnJoin } from './move-rules.js';
 import { Moves } from './moves.js';
 import { planSpread, type SpreadMove } from './spread.js';
 import { Strays } from './strays.js';
@@ -36,9 +36,14 @@ export interface Placement {
 /** The scheduler avoids nodes on which a service fails, so the tasks of a crashing one may never get even. */
 const MOVES_PER_REPLICA_MAX = 2;
 
+/** A plan reads all tasks of the service. So it is made for this share of the replicas, and not for each move. */
+const PLANNED_SHARE = 1 / 20;
+
 interface Request extends RebalanceOptions {
   /** The moves that it has begun. */
   begun: number;
+  /** The rest of its last plan, with the next move last. */
+  planned: SpreadMove[];
 }
 
 export interface RebalancerDeps {
@@ -74,7 +79,7 @@ export class Rebalancer implements Component {
 
   /** Starts to spread the service's tasks evenly. Returns at once. */
   request(serviceId: string, desired: RebalanceOptions): void {
-    this.#requests.set(serviceId, { ...desired, begun: 0 });
+    this.#requests.set(serviceId, { ...desired, begun: 0, planned: [] });
     this.#wakeUp.notify();
   }
 
@@ -143,6 +148,7 @@ export class Rebalancer implements Component {
 
   #observe(event: ObjectEvent): void {
     if (event.table === 'task') this.#moves.observeTask(event.object, instantOf(this.#deps.clock));
+    else for (const request of this.#requests.values()) request.planned = [];
     if (event.table !== 'node') return;
     const node = event.object;
     if (event.kind === 'remove') {
@@ -189,7 +195,7 @@ export class Rebalancer implements Component {
       const [cluster] = tx.find('cluster', by.all());
       for (const service of tx.find('service', by.all())) {
         if (movesOnJoin(service, cluster) && !this.#requests.has(service.id))
-          this.#requests.set(service.id, { budget: 0, begun: 0 });
+          this.#requests.set(service.id, { budget: 0, begun: 0, planned: [] });
       }
     });
   }
@@ -206,18 +212,40 @@ export class Rebalancer implements Component {
     const service = tx.get('service', serviceId);
     if (service === undefined || service.spec?.mode.case !== 'replicated') return false;
     if (immovableReason(service) !== undefined) return service.updateStatus !== undefined;
-    if (request.begun >= MOVES_PER_REPLICA_MAX * Number(service.spec.mode.value.replicas)) return false;
+    const replicas = Number(service.spec.mode.value.replicas);
+    if (request.begun >= MOVES_PER_REPLICA_MAX * replicas) return false;
     const underWay = this.#moves.ofService(serviceId);
-    // Some new tasks have no node yet, so it is unknown how the tasks will be spread after their moves.
-    if (underWay.some((replacement) => replacement.nodeId === '')) return true;
+    const freeCount = moveLimit(service, request.budget) - underWay.length;
+    // While new tasks have no node, it is unknown how the tasks will be spread after their moves.
+    if (freeCount <= 0 || underWay.some((replacement) => replacement.nodeId === '')) return true;
+    const next = (): Task | undefined => this.#nextToMove(tx, service, request.planned);
+    if (next() === undefined)
+      request.planned = this.#firstMoves(tx, service, Math.max(freeCount, replicas * PLANNED_SHARE)).toReversed();
     let begun = 0;
-    const sample = tx.find('task', by.service(serviceId))[0];
-    if (sample === undefined) return false;
-    for (const move of this.plan(tx, service, this.#deps.placement.fitOf(sample))) {
-      if (!this.#moves.begin(tx, move.task, service, { reason: 'rebalance', budget: request.budget, now })) break;
+    for (let task = next(); task !== undefined; task = next()) {
+      if (!this.#moves.begin(tx, task, service, { reason: 'rebalance', budget: request.budget, now })) break;
       begun += 1;
     }
     request.begun += begun;
     return begun + underWay.length > 0;
+  }
+
+  #firstMoves(tx: ReadTransaction, service: Service, count: number): readonly SpreadMove[] {
+    const [sample] = tx.find('task', by.service(service.id));
+    if (sample === undefined) return [];
+    const moves: SpreadMove[] = [];
+    for (const move of this.plan(tx, service, this.#deps.placement.fitOf(sample))) if (moves.push(move) >= count) break;
+    return moves;
+  }
+
+  /** The task of the next planned move. Drops the moves that have begun, or are no longer possible. */
+  #nextToMove(tx: ReadTransaction, service: Service, planned: SpreadMove[]): Task | undefined {
+    for (let move = planned.at(-1); move !== undefined; move = planned.at(-1)) {
+      const task = tx.get('task', move.task.id);
+      if (task && this.#moves.isMovable(tx, task, service) && this.#deps.placement.fitOf(task)(move.toNodeId))
+        return task;
+      planned.pop();
+    }
+    return undefined;
   }
 }
