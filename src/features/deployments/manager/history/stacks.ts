@@ -60,10 +60,11 @@ const POLL_MS = 5 * SECOND_MS;
 const POLL_MS_PER_TASK = 0.5;
 const POLL_MS_MAX = MINUTE_MS;
 
-/**
- * The delay between a task's failure and the check of its stack, so that thousands of failures at once cause one check.
- */
-const CRASH_POLL_MS = SECOND_MS;
+/** The delay between a task's failure or a service's removal and the check of the stack, so that a burst causes one. */
+const BURST_MS = SECOND_MS;
+
+/** A stack that has lost this share of its services is checked without that delay, and so is one that is gone. */
+const REMOVED_SHARE = 1 / 10;
 
 type HistoryDeps = AutomationDeps & RollbackDeps & NodeQuestions;
 
@@ -85,6 +86,8 @@ class StackReconciler implements Reconciler {
    * For each stack that has or should have revisions: when to reconcile it next. Infinity means only after an event.
    */
   readonly #dueMs = new Map<string, number>();
+  /** For each of those stacks: the removals of services that are left until it is reconciled at once. */
+  readonly #removalsLeft = new Map<string, number>();
   readonly #quiet: Quiet;
 
   constructor(
@@ -130,11 +133,20 @@ class StackReconciler implements Reconciler {
     } else if (event.table === 'resource') {
       this.#schedule(stackOf(event.object), 0, true);
     } else if (event.table === 'task') {
-      this.#schedule(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + CRASH_POLL_MS);
+      this.#schedule(stackOf({ annotations: event.object.serviceAnnotations }), monotonicMs + BURST_MS);
     } else if (event.table === 'service') {
-      this.#schedule(stackOf(event.object.spec), 0, hasOwnLabels(event.object.spec?.annotations));
+      const stack = stackOf(event.object.spec);
+      const mayWait = event.kind === 'remove' && stack !== undefined && this.#countRemoval(stack) > 0;
+      this.#schedule(stack, mayWait ? monotonicMs + BURST_MS : 0, hasOwnLabels(event.object.spec?.annotations));
       if (event.kind === 'update') this.#schedule(stackOf(event.oldObject.spec), 0);
     }
+  }
+
+  /** Returns the removals that are left. */
+  #countRemoval(stack: string): number {
+    const left = (this.#removalsLeft.get(stack) ?? 0) - 1;
+    if (this.#removalsLeft.has(stack)) this.#removalsLeft.set(stack, left);
+    return left;
   }
 
   async act(pace: Pace, isolation: Isolation): Promise<number | undefined> {
@@ -142,8 +154,9 @@ class StackReconciler implements Reconciler {
       if (dueMs > this.deps.clock.monotonicMs()) continue;
       await isolation.run(stack, async () => {
         const nextMs = await this.#reconcile(stack);
-        if (nextMs === undefined) this.#dueMs.delete(stack);
-        else this.#dueMs.set(stack, nextMs);
+        if (nextMs !== undefined) return void this.#dueMs.set(stack, nextMs);
+        this.#dueMs.delete(stack);
+        this.#removalsLeft.delete(stack);
       });
       if (pace.isDue()) await pace.rest();
     }
@@ -158,6 +171,7 @@ class StackReconciler implements Reconciler {
   async #reconcile(stack: string): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const services = store.view((tx) => servicesOfStack(tx, stack));
+    this.#removalsLeft.set(stack, services.length * REMOVED_SHARE);
     const deployments = store.view((tx) => deploymentsOf(tx, stack));
     if (deployments.at(-1)?.state === Deployment_State.WRITING) return Infinity;
     const isDeployed = services.length > 0 && deployments.some(({ origin }) => origin === Deployment_Origin.DEPLOY);
