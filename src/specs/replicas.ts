@@ -10,7 +10,7 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
-import { cached } from '../base/index.js';
+import { cached, type Pace } from '../base/index.js';
 import { groupReplicas, keyOfReplica, type ReplicaGroup } from './replica-groups.js';
 
 /** When a replica counts as running. The more harm a false positive would do, the longer it must have run. */
@@ -37,6 +37,12 @@ export const THRESHOLDS = {
 /** The replicas of so many tasks are worth keeping. */
 const LONG_LIST = 256;
 
+/** {@link pacedReplicasOf} groups the tasks of this many slots at once. */
+const SLOTS_AT_ONCE = 1_000;
+
+/** Of more replicas, an even sample of this size tells why they do not run. */
+const SAMPLE_MAX = 200;
+
 const NO_TASKS: readonly Task[] = [];
 
 /** How one replica of a service is doing. */
@@ -52,6 +58,30 @@ export interface Replica extends ReplicaGroup<Task> {
 export function replicasOf({ spec }: Service, tasks: readonly Task[]): readonly Replica[] {
   const isReplicatedJob = spec?.mode.case === 'replicatedJob';
   return isReplicatedJob || tasks.length < LONG_LIST ? grouped(tasks, isReplicatedJob) : groupedOnce(tasks);
+}
+
+/** Like {@link replicasOf}, but yields within a large service. */
+export async function pacedReplicasOf(
+  service: Service,
+  tasks: readonly Task[],
+  pace: Pace,
+): Promise<readonly Replica[]> {
+  const ranges: Record<number, Task[]> = {};
+  await pace.inParts(tasks, (part) => {
+    for (const task of part) (ranges[Math.floor(Number(task.slot) / SLOTS_AT_ONCE)] ??= []).push(task);
+  });
+  const replicas: Replica[] = [];
+  for (const range of Object.values(ranges)) {
+    for (const replica of replicasOf(service, range)) replicas.push(replica);
+    if (pace.isDue(range.length)) await pace.rest();
+  }
+  return replicas;
+}
+
+/** All of a few replicas, or an even sample of many. */
+export function sampleOf<T>(replicas: readonly T[]): readonly T[] {
+  const step = Math.ceil(replicas.length / SAMPLE_MAX);
+  return replicas.filter((_, at) => at % step === 0);
 }
 
 const groupedOnce = cached((tasks: readonly Task[]) => grouped(tasks, false));

@@ -9,6 +9,9 @@ const STEPS_PER_CHECK = 16;
 /** Step count for a long step, such as one that processes many kilobytes. It makes `isDue` read the clock. */
 export const LONG_STEP = STEPS_PER_CHECK;
 
+/** The length of a part in `inParts`. */
+const PART_LENGTH = 1_000;
+
 /** Yields to the event loop now and then in a long loop: `if (pace.isDue()) await pace.rest()`. */
 export class Pace {
   #steps = 0;
@@ -27,6 +30,15 @@ export class Pace {
     if (this.#steps < STEPS_PER_CHECK) return false;
     this.#steps = 0;
     return this.clock.monotonicMs() - this.#sinceMs >= STRETCH_MS;
+  }
+
+  /** Hands a list over in parts, and yields between them. For loops that need a transaction, or cannot await. */
+  async inParts<T>(items: readonly T[], take: (part: readonly T[]) => void): Promise<void> {
+    for (let at = 0; at < items.length; at += PART_LENGTH) {
+      const part = items.slice(at, at + PART_LENGTH);
+      take(part);
+      if (this.isDue(part.length)) await this.rest();
+    }
   }
 
   /** Lets other work run. Rejects once the signal has aborted. */

@@ -14,11 +14,11 @@ import {
   type Node,
   type Task,
 } from '../../../api/index.js';
-import { argv, listOf, remedy } from '../../../base/index.js';
+import { argv, listOf, remedy, type Pace } from '../../../base/index.js';
 import { CRON_OF_LABEL } from '../../../specs/labels.js';
 import { lossesOf } from '../../labels/model/label-losses.js';
 import { stockManagers, stockManagersWords } from '../../../specs/node-programs.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import { HOLD_LABEL } from '../../automation/model/index.js';
 import { lastBackups } from '../../backups/model/index.js';
 import { remedyForNode, removalRemedy } from '../../data/manager/index.js';
@@ -73,36 +73,42 @@ export function stockManagerFindings(tx: ReadTransaction, nowMs: number): readon
   ];
 }
 
-export function nodeFindings(tx: ReadTransaction, node: Node, nowMs: number): readonly Finding[] {
+export async function nodeFindings(
+  store: Pick<Store, 'view'>,
+  node: Node,
+  { nowMs, pace }: { readonly nowMs: number; readonly pace: Pace },
+): Promise<readonly Finding[]> {
   const state = node.status?.state ?? NodeStatus_State.UNKNOWN;
   if (state === NodeStatus_State.READY) return joinFindings(node);
-  const sinceMs = updatedMs(node);
-  if (state === NodeStatus_State.UNKNOWN && nowMs - sinceMs < UNKNOWN_MS) return [];
+  if (state === NodeStatus_State.UNKNOWN && nowMs - updatedMs(node) < UNKNOWN_MS) return [];
+  const why = await whereTasksWent(store, node, pace);
+  return [store.view((tx) => notReadyFinding(tx, node, why))];
+}
+
+function notReadyFinding(tx: ReadTransaction, node: Node, why: string): Finding {
   const leader = tx.find('node', by.role(NodeRole.MANAGER)).find((one) => one.managerStatus?.leader)?.managerStatus;
   const subject = nodeName(node);
-  return [
-    {
-      id: nodeFindingId(node.id),
-      severity: 'warning',
-      code: 'nodes-not-ready',
-      subject,
-      what: `node ${subject} is ${state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
-      why: whereTasksWent(tx, node),
-      ...remedy(
-        'check that its daemon runs, has disk space, and reaches its engine and a manager',
-        leader &&
-          node.managerStatus === undefined &&
-          remedy(
-            'if all managers have new addresses, set those first, and then run on this node:',
-            argv`swarmd set-address --manager ${leader.addr}`,
-          ),
-        node.managerStatus !== undefined && stoppedManagerRemedy(hasAutolock(tx)),
-        isDown(node) ? remedyForNode(tx, node.id, lastBackups(tx)) : removalRemedy(tx, node),
-      ),
-      sinceMs,
-      nodeId: node.id,
-    },
-  ];
+  return {
+    id: nodeFindingId(node.id),
+    severity: 'warning',
+    code: 'nodes-not-ready',
+    subject,
+    what: `node ${subject} is ${node.status?.state === NodeStatus_State.DOWN ? 'down' : 'not ready'}`,
+    why,
+    ...remedy(
+      'check that its daemon runs, has disk space, and reaches its engine and a manager',
+      leader &&
+        node.managerStatus === undefined &&
+        remedy(
+          'if all managers have new addresses, set those first, and then run on this node:',
+          argv`swarmd set-address --manager ${leader.addr}`,
+        ),
+      node.managerStatus !== undefined && stoppedManagerRemedy(hasAutolock(tx)),
+      isDown(node) ? remedyForNode(tx, node.id, lastBackups(tx)) : removalRemedy(tx, node),
+    ),
+    sinceMs: updatedMs(node),
+    nodeId: node.id,
+  };
 }
 
 function hasAutolock(tx: ReadTransaction): boolean {
@@ -132,13 +138,14 @@ function joinFindings(node: Node): readonly Finding[] {
   ];
 }
 
-function whereTasksWent(tx: ReadTransaction, node: Node): string {
-  const left = tx.find('task', by.node(node.id)).filter((task) => !hasEnded(task));
+async function whereTasksWent(store: Pick<Store, 'view'>, node: Node, pace: Pace): Promise<string> {
+  const left = store.view((tx) => tx.find('task', by.node(node.id))).filter((task) => !hasEnded(task));
   if (left.length === 0) return 'it has no tasks, and gets none';
   const runsElsewhere = (task: Task): boolean => task.nodeId !== node.id && taskState(task) === TaskState.RUNNING;
-  const moved = left.filter(
-    ({ serviceId, slot }) => slot > 0n && tx.find('task', by.slot(serviceId, slot)).some(runsElsewhere),
-  ).length;
+  const hasMoved = (tx: ReadTransaction, { serviceId, slot }: Task): boolean =>
+    slot > 0n && tx.find('task', by.slot(serviceId, slot)).some(runsElsewhere);
+  let moved = 0;
+  await pace.inParts(left, (part) => (moved += store.view((tx) => part.filter((task) => hasMoved(tx, task)).length)));
   if (left.length === 1) return `its task ${moved === 1 ? 'runs' : 'does not run'} elsewhere`;
   return `${moved} of its ${left.length} tasks ${moved === 1 ? 'runs' : 'run'} elsewhere`;
 }

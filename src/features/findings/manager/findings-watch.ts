@@ -93,7 +93,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
   const ofNodes = async ({ nowMs, pace }: Scan): Promise<readonly Finding[]> => {
     const findings: Finding[] = [];
     for (const node of store.view((tx) => tx.find('node', by.all()))) {
-      findings.push(...store.view((tx) => nodeFindings(tx, node, nowMs)));
+      findings.push(...(await nodeFindings(store, node, { nowMs, pace })));
       if (pace.isDue()) await pace.rest();
     }
     return findings;
@@ -103,7 +103,7 @@ function storeRules(store: FindingsDeps['store'], services: ServiceFindings): re
     ofNodes,
     viewing((tx) => tx.find('node', by.all()).flatMap(failureFindings)),
     viewing(logFindings),
-    ({ pace, isFresh }: Scan) => services.scan(pace, isFresh),
+    ({ pace, isFresh, signal }: Scan) => services.scan(pace, isFresh, signal),
     ...[
       (tx: ReadTransaction, nowMs: number) => dataFindings(tx, nowMs, lastBackups(tx)),
       memberFindings,

@@ -7,9 +7,6 @@ import { by, type ReadTransaction } from '../../../store/index.js';
 import { dataCauseId } from '../../data/manager/index.js';
 import type { ServiceFacts } from './shortage.js';
 
-/** Of more replicas, an even sample of this size tells the cause. */
-const SAMPLE_MAX = 200;
-
 /** What to do for a task that waits for a lost node, to which its bind mounts have tied it. */
 export function lostNodeRemedy(tx: ReadTransaction, { nodeId, spec }: Task): Remedy | undefined {
   const mounts = containerOfSpec(spec)?.mounts ?? [];
@@ -31,10 +28,9 @@ export function lostNodeCauseId(
   { tx, service }: Pick<ServiceFacts, 'tx' | 'service'>,
   idle: readonly (Replica | undefined)[],
 ): string | undefined {
-  const sample = idle.filter((_, at) => at % Math.ceil(idle.length / SAMPLE_MAX) === 0);
-  const tasks = sample.flatMap((replica) => replica?.tasks ?? []);
+  const tasks = idle.flatMap((replica) => replica?.tasks ?? []);
   const waiting = replicasWithoutNode(service, tasks, () => tx.find('node', by.all()));
-  const causeIds = sample.map((replica) => {
+  const causeIds = idle.map((replica) => {
     const [task] = replica?.live ?? [];
     if (task === undefined) return undefined;
     const ofData = dataCauseId(tx, task);

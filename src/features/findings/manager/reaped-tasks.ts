@@ -30,7 +30,9 @@ export class ReapedTasks {
     const reaped = this.#ofService.get(service.id);
     if (reaped === undefined) return stored;
     const keyOf = (task: Task): string => replicaKey(service, task);
-    const keys = new Set(stored.filter(({ desiredState }) => desiredState < TaskState.REMOVE).map(keyOf));
+    const slots = new Set(reaped.map(({ slot }) => Number(slot)));
+    const mates = stored.filter(({ slot, desiredState }) => slots.has(Number(slot)) && desiredState < TaskState.REMOVE);
+    const keys = new Set(mates.map(keyOf));
     return [...stored, ...reaped.filter((task) => keys.has(keyOf(task)))];
   }
 }

@@ -1,8 +1,8 @@
-import { jobRunOf, TaskState, type Finding, type Task } from '../../../api/index.js';
+import { jobRunOf, TaskState, type Finding } from '../../../api/index.js';
 import { isSupervised, type Component, type Pace } from '../../../base/index.js';
 import { jobIteration } from '../../../manager/orchestrator/index.js';
 import { isCronJob, oneOffOf, runOf } from '../../../specs/job-kinds.js';
-import { replicasOf } from '../../../specs/replicas.js';
+import { pacedReplicasOf, type Replica } from '../../../specs/replicas.js';
 import { hasStopPhase } from '../../../specs/stops.js';
 import { DirtyCheck } from '../../../specs/task-dirty.js';
 import {
@@ -18,13 +18,11 @@ import { cronFindings } from '../../jobs/manager/index.js';
 import { labelFindings } from '../../labels/manager/index.js';
 import { ReapedTasks } from './reaped-tasks.js';
 import { findingOfService, type ServiceVerdict } from './service-rules.js';
-import type { ServiceFacts, Shortage } from './shortage.js';
+import { ReplicaCount, type ServiceFacts, type Shortage } from './shortage.js';
 import { sinceRestore } from './since-restore.js';
 
 /** For how long a lasting shortage is not judged again. Tasks of other services may change its advice meanwhile. */
 const SHORTAGE_REUSED_MS = 60_000;
-
-type Replicas = Pick<ServiceFacts, 'service' | 'tasks' | 'replicas'>;
 
 /** A service's findings, with what tells how long they hold. */
 interface Judged {
@@ -76,7 +74,7 @@ export class ServiceFindings implements Component {
   }
 
   /** @param isFresh whether lasting shortages are judged again too. */
-  async scan(pace: Pace, isFresh: boolean): Promise<readonly Finding[]> {
+  async scan(pace: Pace, isFresh: boolean, signal: AbortSignal): Promise<readonly Finding[]> {
     const { store, clock } = this.deps;
     if (isFresh) this.#forgetShortages();
     const all = new Map<string, Judged>();
@@ -84,7 +82,7 @@ export class ServiceFindings implements Component {
     for (const { id } of store.view((tx) => tx.find('service', by.all()))) {
       const known = this.#last.get(id);
       const holds = known !== undefined && nowMs < (this.#unchanged.get(id) ?? -Infinity);
-      all.set(id, holds ? known : await this.#judgeAgain(id, pace));
+      all.set(id, holds ? known : await this.#judgeAgain(id, pace, signal));
     }
     this.#last = all;
     this.#shortages = new Map(
@@ -98,14 +96,16 @@ export class ServiceFindings implements Component {
     this.#lacking.clear();
   }
 
-  async #judgeAgain(id: string, pace: Pace): Promise<Judged> {
-    const { store, clock } = this.deps;
+  async #judgeAgain(id: string, pace: Pace, signal: AbortSignal): Promise<Judged> {
+    const { clock, log } = this.deps;
     if (pace.isDue()) await pace.rest();
     // A change during the pause removes this entry.
     this.#unchanged.set(id, -Infinity);
-    const replicas = this.#guarded(() => store.view((tx) => this.#replicasOf(tx, id)));
-    if (pace.isDue(replicas?.tasks.length ?? 0)) await pace.rest();
-    const judged = replicas && this.#guarded(() => store.view((tx) => this.#judge(tx, replicas)));
+    const judged = await this.#judge(id, pace).catch((error: unknown) => {
+      if (!isSupervised(log) || signal.aborted) throw error;
+      log.reportFailure(error);
+      return undefined;
+    });
     if (judged === undefined) return this.#last.get(id) ?? { findings: [] };
     if (judged.holds === undefined || !this.#unchanged.has(id)) this.#unchanged.delete(id);
     else this.#unchanged.set(id, judged.holds === 'healthy' ? Infinity : clock.monotonicMs() + SHORTAGE_REUSED_MS);
@@ -113,45 +113,44 @@ export class ServiceFindings implements Component {
     return judged;
   }
 
-  #guarded<T>(work: () => T): T | undefined {
-    const { log } = this.deps;
-    try {
-      return work();
-    } catch (error) {
-      if (!isSupervised(log)) throw error;
-      log.reportFailure(error);
-      return undefined;
-    }
-  }
-
-  #replicasOf(tx: ReadTransaction, id: string): Replicas | undefined {
-    const stored = tx.get('service', id);
-    if (stored === undefined) return undefined;
-    const iteration = jobIteration(stored);
-    const all = this.#reaped.addedTo(stored, tx.find('task', by.service(id)));
-    const ofRun = iteration === undefined ? all : all.filter((task) => jobRunOf(task) === iteration);
-    const { service, tasks } = sinceRestore(tx, { service: stored, tasks: ofRun });
-    const isKept = ({ desiredState }: Task): boolean => desiredState < TaskState.REMOVE;
-    // The replicas of the store's own list may be known already.
-    const kept = tasks.every(isKept) ? tasks : tasks.filter(isKept);
-    return { service, tasks, replicas: new Map(replicasOf(service, kept).map((replica) => [replica.key, replica])) };
-  }
-
-  #judge(tx: ReadTransaction, replicas: Replicas): Judged {
-    const { service } = replicas;
+  /** Undefined if the service is gone. */
+  async #judge(id: string, pace: Pace): Promise<Judged | undefined> {
+    const { store, clock, heapBytes } = this.deps;
+    const read = store.view((tx) => this.#read(tx, id));
+    if (read === undefined) return undefined;
+    const { service, tasks } = read;
     if (service.pendingDelete || (runOf(service) ?? oneOffOf(service.spec?.annotations)) !== undefined)
       return { findings: [] };
     if (hasStopPhase(service)) return { findings: labelFindings(service) };
-    const { clock, heapBytes } = this.deps;
-    const nowMs = clock.nowMs();
-    const facts = { ...replicas, tx, check: this.#check, nowMs, heapBytes };
-    const { finding, shortage, holds } = findingOfService(facts, this.#shortages.get(service.id));
-    const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
-    if (!isCronJob(service)) return { findings, shortage, holds };
-    // Backup jobs have findings of their own.
-    return {
-      findings: backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)],
-      shortage,
-    };
+    const kept = tasks.filter(({ desiredState }) => desiredState < TaskState.REMOVE);
+    const replicas = new Map<string, Replica>();
+    const facts = { service, tasks, replicas, check: this.#check, nowMs: clock.nowMs(), heapBytes };
+    const count = new ReplicaCount(this.#shortages.get(id));
+    await pace.inParts(await pacedReplicasOf(service, kept, pace), (part) => {
+      for (const replica of part) replicas.set(replica.key, replica);
+      store.view((tx) => count.add(part, { ...facts, tx }));
+    });
+    return store.view((tx) => judgedBy({ ...facts, tx }, count.shortage(facts)));
   }
+
+  #read(tx: ReadTransaction, id: string): Pick<ServiceFacts, 'service' | 'tasks'> | undefined {
+    const service = tx.get('service', id);
+    if (service === undefined) return undefined;
+    const iteration = jobIteration(service);
+    const all = this.#reaped.addedTo(service, tx.find('task', by.service(id)));
+    const tasks = iteration === undefined ? all : all.filter((task) => jobRunOf(task) === iteration);
+    return sinceRestore(tx, { service, tasks });
+  }
+}
+
+function judgedBy(facts: ServiceFacts, counted: Shortage | undefined): Judged {
+  const { tx, service, nowMs } = facts;
+  const { finding, shortage, holds } = findingOfService(facts, counted);
+  const findings = [...(finding === undefined ? [] : [finding]), ...labelFindings(service)];
+  if (!isCronJob(service)) return { findings, shortage, holds };
+  // Backup jobs have findings of their own.
+  return {
+    findings: backedUpBy(service) !== undefined ? findings : [...findings, ...cronFindings(tx, service, nowMs)],
+    shortage,
+  };
 }

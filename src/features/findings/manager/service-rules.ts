@@ -36,7 +36,7 @@ import { memberInTheWay } from '../../../specs/member-waits.js';
 import { MEMBER_OF_LABEL, movedFrom } from '../../../specs/labels.js';
 import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
-import { isLive, replicaKey, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
+import { isLive, replicaKey, sampleOf, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { roomForTasks, taskCapacity } from '../../../specs/task-capacity.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import {
@@ -61,7 +61,7 @@ import { storedUpstreamOf } from '../../start-order/model/stored-upstream.js';
 import { lostNodeCauseId, lostNodeRemedy } from './lost-node.js';
 import { rollbackRemedy } from './member-rules.js';
 import { preparationCause, usedAttemptsCause } from './replica-waits.js';
-import { isNeeded, isRecent, mayStillRun, shortageOf, type ServiceFacts, type Shortage } from './shortage.js';
+import { isNeeded, isRecent, type ServiceFacts, type Shortage } from './shortage.js';
 
 /** How long a service may lack replicas, because starting takes time. */
 const LACK_MS = 60_000;
@@ -88,10 +88,11 @@ export interface ServiceVerdict {
   readonly holds: 'healthy' | 'lacking' | undefined;
 }
 
-export function findingOfService(facts: ServiceFacts, before: Shortage | undefined): ServiceVerdict {
+/** @param counted what a `ReplicaCount` has found. */
+export function findingOfService(facts: ServiceFacts, counted: Shortage | undefined): ServiceVerdict {
   const { service, tasks, nowMs } = facts;
   const isHeld = tasks.some((task) => taskWait(task) !== undefined);
-  const shortage = isJob(service) || isHeld ? undefined : shortageOf(facts, before);
+  const shortage = isJob(service) || isHeld ? undefined : counted;
   const worst = isJob(service)
     ? (failedJob(facts) ??
       waitingJob(facts) ??
@@ -176,12 +177,13 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
   };
 }
 
-function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceMs }: Shortage): Problem | undefined {
+function lacking(facts: ServiceFacts, shortage: Shortage): Problem | undefined {
+  const { wanted, working, unknown, idleSinceMs, downSinceMs } = shortage;
   const { service, replicas, nowMs } = facts;
   const isDown = downSinceMs !== undefined && nowMs - downSinceMs >= OUTAGE_MS;
   const sinceMs = isDown ? downSinceMs : [...idleSinceMs.values()].reduce((a, b) => Math.min(a, b));
   if (!isDown && nowMs - sinceMs < LACK_MS) return undefined;
-  const idle = [...idleSinceMs.keys()].map((key) => replicas.get(key));
+  const idle = sampleOf([...idleSinceMs.keys()]).map((key) => replicas.get(key));
   if (nowMs - sinceMs < START_MS && idle.every((replica) => isStarting(replica, nowMs))) return undefined;
   const tasks = idle.flatMap(tasksThatExplain);
   const hasReason = (task: Task): boolean => (isRunnable(task) || hasCurrentSpec(task, facts)) && hasTaskReason(task);
@@ -194,7 +196,6 @@ function lacking(facts: ServiceFacts, { wanted, working, idleSinceMs, downSinceM
     ...(causeId !== undefined && { causeId }),
     ...fullMemory(facts, wanted),
   };
-  const unknown = idle.filter((replica) => replica?.tasks.some((one) => mayStillRun(one, facts))).length;
   if (isDown) {
     const what = unknown > 0 ? `${name} may be down` : `${name} does not run`;
     return { ...cause, severity: 'critical', code: 'service-down', what };

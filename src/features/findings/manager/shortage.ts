@@ -43,33 +43,48 @@ export interface ServiceFacts {
 export interface Shortage {
   readonly wanted: number;
   readonly working: number;
+  /** The idle replicas that may still run on a node that has fallen silent. */
+  readonly unknown: number;
   /** Since when nothing has worked in a slot. */
   readonly idleSinceMs: ReadonlyMap<string, number>;
   /** Since when nothing has worked in any slot. */
   readonly downSinceMs: number | undefined;
 }
 
-/**
- * Undefined if the service has all its replicas.
- * @param before the last result. The store keeps only a few ended tasks, so it forgets when the crashes began.
- */
-export function shortageOf(facts: ServiceFacts, before: Shortage | undefined): Shortage | undefined {
-  const { service, replicas, nowMs } = facts;
-  const idleSinceMs = new Map<string, number>();
-  let working = 0;
-  for (const [key, replica] of replicas) {
-    if (!isNeeded(replica, facts)) continue;
-    const slot = replica.tasks;
-    if (slot.some((task) => serves(task, replica, facts)) || isIdleOnPurpose(slot, service)) working++;
-    else idleSinceMs.set(key, before?.idleSinceMs.get(key) ?? Math.min(nowMs, idleSince(slot)));
+/** Counts the replicas of a service that work, and those that do not. A large service is added in parts. */
+export class ReplicaCount {
+  readonly #idleSinceMs = new Map<string, number>();
+  #working = 0;
+  #unknown = 0;
+
+  /** @param before the last result. The store keeps only a few ended tasks, so it forgets when the crashes began. */
+  constructor(private readonly before: Shortage | undefined) {}
+
+  add(replicas: readonly Replica[], facts: ServiceFacts): void {
+    for (const replica of replicas.filter((one) => isNeeded(one, facts))) {
+      const { key, tasks: slot } = replica;
+      if (slot.some((task) => serves(task, replica, facts)) || isIdleOnPurpose(slot, facts.service)) {
+        this.#working++;
+        continue;
+      }
+      this.#idleSinceMs.set(key, this.before?.idleSinceMs.get(key) ?? Math.min(facts.nowMs, idleSince(slot)));
+      if (slot.some((task) => mayStillRun(task, facts))) this.#unknown++;
+    }
   }
-  const mode = service.spec?.mode;
-  const known = working + idleSinceMs.size;
-  const wanted = mode?.case === 'replicated' ? Number(mode.value.replicas) : known;
-  if (working >= wanted) return undefined;
-  if (known < wanted) idleSinceMs.set(MISSING, before?.idleSinceMs.get(MISSING) ?? nowMs);
-  const lastMs = [...idleSinceMs.values()].reduce((a, b) => Math.max(a, b));
-  return { wanted, working, idleSinceMs, downSinceMs: working > 0 ? undefined : (before?.downSinceMs ?? lastMs) };
+
+  /** Call it once, after all replicas were added. Undefined if the service lacks none. */
+  shortage({ service, nowMs }: Pick<ServiceFacts, 'service' | 'nowMs'>): Shortage | undefined {
+    const { before } = this;
+    const [idleSinceMs, working] = [this.#idleSinceMs, this.#working];
+    const mode = service.spec?.mode;
+    const known = working + idleSinceMs.size;
+    const wanted = mode?.case === 'replicated' ? Number(mode.value.replicas) : known;
+    if (working >= wanted) return undefined;
+    if (known < wanted) idleSinceMs.set(MISSING, before?.idleSinceMs.get(MISSING) ?? nowMs);
+    const lastMs = [...idleSinceMs.values()].reduce((a, b) => Math.max(a, b));
+    const downSinceMs = working > 0 ? undefined : (before?.downSinceMs ?? lastMs);
+    return { wanted, working, unknown: this.#unknown, idleSinceMs, downSinceMs };
+  }
 }
 
 /** Whether the service wants something to run there. Slots that it has given up keep their ended tasks for a while. */
@@ -93,7 +108,7 @@ function serves(task: Task, { ends }: Replica, { tx, nowMs }: ServiceFacts): boo
 }
 
 /** Whether the task was running when its node fell silent. The managers cannot know whether it still does. */
-export function mayStillRun(task: Task, { tx }: ServiceFacts): boolean {
+function mayStillRun(task: Task, { tx }: ServiceFacts): boolean {
   const node = tx.get('node', task.nodeId);
   return taskState(task) === TaskState.RUNNING && node !== undefined && node.status?.state !== NodeStatus_State.READY;
 }
