@@ -71,7 +71,8 @@ export function hasRunBefore(service: Service, { tasks, live }: Replica, nowMs: 
   return tasks.some(isProof) || (!isJob(service) && live.every((task) => nowMs - createdMs(task) >= FORGOTTEN_MS));
 }
 
-function hasNoNode({ nodeId, status }: Task): boolean {
+/** Whether the scheduler has found no node for the task. */
+export function hasNoNode({ nodeId, status }: Task): boolean {
   return nodeId === '' && status?.state === TaskState.PENDING && status.err !== '';
 }
 

@@ -43,8 +43,9 @@ export function commonNews(tx: ReadTransaction, facts: NewsFacts): NetworkNews {
   const removed = lostNodes.filter(({ removedAt }) => removedAt !== undefined);
   const nodes = removed.length === 0 ? [] : tx.find('node', by.all());
   const addresses = new Set(nodes.map(({ status }) => status?.addr));
+  const standsIn = sharedByAlike((task) => mayStandIn(task, tx.get('service', task.serviceId)));
   const { fallback = [], out = [] } = Object.groupBy(endedTasks.slice(0, ENDED_TASKS_MAX), (task) =>
-    mayStandIn(task, tx.get('service', task.serviceId)) ? 'fallback' : 'out',
+    standsIn(task) ? 'fallback' : 'out',
   );
   return create(NetworkNewsSchema, {
     endedTaskIds: [...out.map(({ id }) => id), ...lostNodes.flatMap(({ taskIds }) => taskIds)],
@@ -73,6 +74,20 @@ export function managersSecretOf(cluster: Cluster | undefined): string {
 export function graceLeftMs({ removedAt }: LostNode, nowMs: number): number {
   const leftMs = removedAt === undefined ? 0 : msFromTimestamp(removedAt) + REMOVAL_GRACE_MS - nowMs;
   return leftMs > 0 && leftMs <= REMOVAL_GRACE_MS ? leftMs : 0;
+}
+
+/** Repeats the test only if a task announces something else than the last one of its service. */
+function sharedByAlike(test: (task: Task) => boolean): (task: Task) => boolean {
+  const lastOf = new Map<string, { readonly task: Task; readonly result: boolean }>();
+  const announceSame = (a: Task, b: Task): boolean =>
+    a.spec === b.spec && a.endpoint === b.endpoint && a.serviceAnnotations === b.serviceAnnotations;
+  return (task) => {
+    const last = lastOf.get(task.serviceId);
+    if (last !== undefined && announceSame(last.task, task)) return last.result;
+    const result = test(task);
+    lastOf.set(task.serviceId, { task, result });
+    return result;
+  };
 }
 
 /** Whether the service still wants tasks, and still owns all names, addresses and ports that the ended task announces. */

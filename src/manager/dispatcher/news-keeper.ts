@@ -113,8 +113,9 @@ export class NewsKeeper {
   /** The cluster's record of a lost node takes over its orphaned tasks. */
   #staysListed(tx: ReadTransaction, task: Task): boolean {
     if (taskState(task) === TaskState.ORPHANED || tx.get('node', task.nodeId) === undefined) return false;
+    if (!this.deps.hasSession(task.nodeId)) return true;
     const stored = tx.get('task', task.id);
-    return !this.deps.hasSession(task.nodeId) || (stored !== undefined && isOnNode(stored));
+    return stored !== undefined && isOnNode(stored);
   }
 }
 

@@ -309,14 +309,15 @@ function verdictWhileWaiting(
   // service itself, its tasks are judged as usual.
   if (blocker !== undefined && (blocker.service.id !== service.id || blocker.kind === 'without node'))
     return { state: isStuck(blocker) ? STALLED : WAITING, reason: `waits for ${memberWords(blocker)}` };
+  const isUnchanged = change === DeployedService_Change.UNCHANGED;
+  // A changed service is done without the node only if its update is over, and its new version has run somewhere.
+  if (hasStopping || hasStaleTask || (!isUnchanged && isUpdating(service))) return undefined;
   const waiting = [...replicasWithoutNode(service, isJob ? tasksOf(service.id) : all, swarm.nodes).values()];
   const steady = current.filter(isSteady).length;
   const isRestDone = steady + waiting.length === wanted && all.filter(isLive).length === wanted;
-  if (waiting[0] === undefined || !isRestDone || hasStopping || hasStaleTask) return undefined;
-  // A changed service is done without the node only if its new version has run somewhere and its update is over.
-  const isUnchanged = change === DeployedService_Change.UNCHANGED;
+  if (waiting[0] === undefined || !isRestDone) return undefined;
   const hasRun = (steady > 0 && !isJob) || waiting.every((replica) => hasRunBefore(service, replica, nowMs));
-  if (!isUnchanged && (!hasRun || isUpdating(service))) return undefined;
+  if (!isUnchanged && !hasRun) return undefined;
   return { state: DONE, reason: `${steady > 0 ? 'lacks a replica on' : 'waits for'} ${waiting[0].awaited}` };
 }
 

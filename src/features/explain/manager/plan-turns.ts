@@ -3,6 +3,7 @@ import { replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { membersWith, objectsIn, type Member } from '../../../specs/member-health.js';
 import { hasMajorityWithout, isRunning } from '../../../specs/member-rule.js';
 import { memberOf } from '../../../specs/members.js';
+import { replicaKey, sampleOf } from '../../../specs/replicas.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 
 /** A change of these fields may be another reason why a task finds no node. */
@@ -14,7 +15,8 @@ export function withTurns(tx: ReadTransaction, service: Service, plan: PlanServi
   const members = membersWith(service, objectsIn(tx));
   const group = members.length > 1 ? (memberOf(service) ?? '') : '';
   const unplaced = plan.slots.flatMap(({ slot, start }) => (start?.error ? slot : []));
-  const awaited = unplaced.length > 0 ? nodeOfSlots(tx, service, plan, unplaced) : nodeOfMajority(service, members);
+  const awaited =
+    unplaced.length > 0 ? nodeOfSlots(tx, service, plan, sampleOf(unplaced)) : nodeOfMajority(service, members);
   const order = `the members of ${group} are replaced one at a time; each old task stops before the new one starts`;
   return { ...plan, memberOf: group, awaitedNode: awaited ?? '', order: group === '' ? plan.order : order };
 }
@@ -27,7 +29,9 @@ function nodeOfSlots(
   slots: readonly string[],
 ): string | undefined {
   if (changes.some(({ field }) => PLACING_FIELD.test(field))) return undefined;
-  const waiting = replicasWithoutNode(service, tx.find('task', by.service(service.id)), objectsIn(tx).nodes);
+  const keys = new Set(slots);
+  const tasks = tx.find('task', by.service(service.id)).filter((task) => keys.has(replicaKey(service, task)));
+  const waiting = replicasWithoutNode(service, tasks, objectsIn(tx).nodes);
   const awaited = slots.map((slot) => waiting.get(slot)?.awaited);
   return awaited.includes(undefined) ? undefined : awaited[0];
 }

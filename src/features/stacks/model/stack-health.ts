@@ -21,7 +21,7 @@ import {
   type TaskSpec,
 } from '../../../api/index.js';
 import { cached } from '../../../base/index.js';
-import { hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
+import { hasNoNode, hasRunBefore, replicasWithoutNode } from '../../../specs/awaited-nodes.js';
 import { staysComplete } from '../../../specs/completion.js';
 import { replicasOf, THRESHOLDS, uptimeMs } from '../../../specs/replicas.js';
 import { isHalted } from '../../../specs/stops.js';
@@ -50,6 +50,7 @@ export function runningMs(tx: ReadTransaction, service: Service, nowMs: number):
   const tasks = all.filter(isRunnable);
   // A lost node is not the fault of a version that has run.
   const isRunning = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
+  if (tasks.some((task) => !isRunning(task) && !hasNoNode(task))) return -1;
   const running = tasks.filter(isRunning);
   const waiting = [...replicasWithoutNode(service, all, () => tx.find('node', by.all())).values()];
   const excused = waiting.filter((replica) => running.length > 0 || hasRunBefore(service, replica, nowMs));

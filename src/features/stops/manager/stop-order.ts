@@ -1,11 +1,13 @@
 import {
   isDown,
   isOnNode,
+  isRunnable,
   msFromTimestamp,
   stackOf,
   StopPhase,
   timestampFromMs,
   type Service,
+  type Task,
 } from '../../../api/index.js';
 import type { Component } from '../../../base/index.js';
 import { tasksToHalt } from '../../../manager/orchestrator/slot.js';
@@ -78,7 +80,9 @@ function takeTurns(tx: ReadTransaction, stack: readonly Service[], nowMs: number
 }
 
 function hasHalted(tx: ReadTransaction, service: Service): boolean {
+  if (!isHalted(service)) return false;
   const tasks = tx.find('task', by.service(service.id));
-  const isAlive = tasks.some((task) => isOnNode(task) && !isDown(tx.get('node', task.nodeId)));
-  return isHalted(service) && !isAlive && tasksToHalt(service, tasks).length === 0;
+  const isAlive = (task: Task): boolean =>
+    (isRunnable(task) && task.wasHalted !== true) || (isOnNode(task) && !isDown(tx.get('node', task.nodeId)));
+  return !tasks.some(isAlive) && tasksToHalt(service, tasks).length === 0;
 }

@@ -33,6 +33,7 @@ import {
   markFor,
   remedyFor,
   revisionsOfFailedReleases,
+  setbackOf,
   type StackView,
 } from './rollback-decisions.js';
 import { RollbackRefused, writeRollback, undoTarget } from './stack-rollback.js';
@@ -78,7 +79,7 @@ export function recordUpdates(
     hasUnhandledFailure(one) && !pass.settings.goesBack && !goesBackByDefault(view, one);
   const latest = withFailuresHandled(view.latest, isLeftAsItIs);
   storeLatest(tx, pass.deps.random, latest);
-  const mark = view.current && markFor(view);
+  const mark = view.current && setbackOf(view);
   if (view.current !== undefined && mark === 'failed') markRevision(tx, view.current, mark);
   if (mark === 'new') for (const revision of suspectRevisions(view)) markRevision(tx, revision, mark);
   for (const revision of revisionsOfFailedReleases(view)) markRevision(tx, revision, 'failed');
