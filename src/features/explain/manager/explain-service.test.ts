@@ -1,5 +1,5 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 
 import {
   NetworkSchema,
@@ -11,7 +11,8 @@ import {
   UpdateConfig_UpdateOrder,
   type TaskSpec,
 } from '../../../api/index.js';
-import { Code } from '../../../base/index.js';
+import { canceled, Code } from '../../../base/index.js';
+import { PlacementTrial } from '../../../manager/scheduler/trial.js';
 import { planText } from './plan-text.js';
 import { shownPlan } from './shown-plan.js';
 import { diffSpecs } from './spec-diff.js';
@@ -349,4 +350,23 @@ it('places only the first 5,000 of a million new tasks, and counts the others', 
   });
   expect([answer.slots.length, answer.unlisted]).toEqual([5_000, 995_000n]);
   expect(planText(shownPlan(answer))).toContain('995000 further tasks are created');
+});
+
+it('places no more tasks once the caller has cancelled the plan', async () => {
+  await using world = new ExplainWorld();
+  await world.put('node', testNode('a'));
+  const caller = new AbortController();
+  const place = vi.spyOn(PlacementTrial.prototype, 'place');
+  const placedCount = (): number => place.mock.calls.flatMap(([tasks]) => tasks).length;
+  // Each task takes a millisecond, so that the plan yields.
+  const nowMs = world.clock.monotonicMs();
+  vi.spyOn(world.clock, 'monotonicMs').mockImplementation(() => nowMs + placedCount());
+  onTestFinished(() => void vi.restoreAllMocks());
+  const spec = testSpec({ mode: { case: 'replicated', value: { replicas: 1_000_000n } } });
+  const outcome = world.client.planService({ spec }, { signal: caller.signal }).catch((error: unknown) => error);
+  await world.clock.runUntil(() => placedCount() > 0, 60_000);
+  caller.abort(canceled('the plan'));
+  await world.clock.advance(60_000);
+  expect(await outcome).toMatchObject({ code: Code.CANCELED });
+  expect(placedCount()).toBe(1_000);
 });
