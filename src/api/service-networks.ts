@@ -38,6 +38,10 @@ export function sameNetworks(one: Networks, other: Networks): boolean {
   );
 }
 
+export function shareNetwork(some: Networks, others: Networks): boolean {
+  return some.some(({ target }) => others.some((other) => other.target === target));
+}
+
 /** Whether the deprecated list changes, but not the template's. That alone would replace no task. */
 export function changesOnlyDeprecatedNetworks(spec: ServiceSpec, present: ServiceSpec | undefined): boolean {
   return (

@@ -199,7 +199,7 @@ function genericOf(spec: TaskSpec): readonly GenericResource[] {
 }
 
 /** Constraints were checked when the service was created. Invalid ones are ignored, as in SwarmKit. */
-function constraintsOf(spec: TaskSpec): readonly Constraint[] {
+export function constraintsOf(spec: TaskSpec): readonly Constraint[] {
   const expressions = spec.placement?.constraints ?? NOTHING;
   try {
     return parseConstraints(withoutPins(expressions));

@@ -1,9 +1,18 @@
-import { create, nodeMatches, serviceNameOf, ServiceSchema, type Service, type Task } from '../../api/index.js';
-import type { Pace, Random } from '../../base/index.js';
+import {
+  create,
+  nodeMatches,
+  serviceNameOf,
+  ServiceSchema,
+  type Service,
+  type Task,
+  type TaskSpec,
+} from '../../api/index.js';
+import { cached, type Pace, type Random } from '../../base/index.js';
 import type { ObjectEvent } from '../../store/index.js';
 import { ClusterState } from './cluster-state.js';
 import { placeTasks } from './place-tasks.js';
 import type { Refusal } from './filters.js';
+import { constraintsOf } from './requirements.js';
 
 /** Effort after which the event loop gets a turn: about 5 ms. One unit is the check of one node. */
 export const EFFORT_PER_TURN = 50_000;
@@ -58,7 +67,10 @@ export function obstacleOn(state: ClusterState, nodeId: string, task: Task, mayS
  */
 export class PlacementTrial {
   readonly #state = new ClusterState();
-  readonly #isMetByPlacement = new Map<object, boolean>();
+  readonly #hasMatchingNode = cached((spec: TaskSpec) => {
+    const constraints = constraintsOf(spec);
+    return this.#state.nodes.some(({ node }) => nodeMatches(constraints, node));
+  });
   readonly #random: Random;
   readonly #nowMs: number;
 
@@ -123,7 +135,8 @@ export class PlacementTrial {
       for (const decision of chunk.decisions) {
         if (decision.kind === 'assign') this.#state.confirm(decision.task.id);
         // Nodes do not change in a trial. Otherwise each removal would have this task checked against all of them again.
-        if (decision.kind === 'refuse' && !this.#meetsConstraints(decision.task)) this.#state.drop(decision.task.id);
+        if (decision.kind === 'refuse' && decision.task.spec && !this.#hasMatchingNode(decision.task.spec))
+          this.#state.drop(decision.task.id);
         if (!wanted.has(decision.task.id)) continue;
         const nodeId = decision.kind === 'assign' ? decision.nodeId : undefined;
         const error = decision.kind === 'refuse' ? decision.error : '';
@@ -135,18 +148,6 @@ export class PlacementTrial {
       await pace.rest();
     }
     return tasks.map((task) => placed.get(task.id) ?? { task, nodeId: undefined, error: 'its node is not known' });
-  }
-
-  /** Whether any node meets the task's constraints. */
-  #meetsConstraints(task: Task): boolean {
-    const key = task.adoptedPlacement ?? task.spec ?? task;
-    let isMet = this.#isMetByPlacement.get(key);
-    if (isMet === undefined) {
-      const { constraints } = this.#state.pipeline(task).required;
-      isMet = this.#state.nodes.some(({ node }) => nodeMatches(constraints, node));
-      this.#isMetByPlacement.set(key, isMet);
-    }
-    return isMet;
   }
 
   /** Returns a function that checks whether a node would accept one more such task now. */

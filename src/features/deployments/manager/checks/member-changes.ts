@@ -5,6 +5,7 @@ import {
   isPaused,
   nameOf,
   serviceNetworks,
+  shareNetwork,
   taskNetworks,
   type DataLoss,
   type Service,
@@ -125,8 +126,4 @@ function swarmBefore({ before, facts, tx }: Change): SwarmObjects {
     return known.length > 0 ? known : tx.find('task', by.service(serviceId));
   };
   return { services: () => before, tasksOf, nodes: () => facts.nodes };
-}
-
-function shareNetwork(some: Networks, others: Networks): boolean {
-  return some.some(({ target }) => others.some((other) => other.target === target));
 }

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 
-import { nameOf, serviceNetworks, stackOf, type Finding, type Service } from '../../../../api/index.js';
+import { nameOf, serviceNetworks, shareNetwork, stackOf, type Finding, type Service } from '../../../../api/index.js';
 import { remedy } from '../../../../base/index.js';
 import { by, type ReadTransaction } from '../../../../store/index.js';
 import { SWARM_PROVIDER } from '../../../proxy/model/own-traefik.js';
@@ -88,8 +88,9 @@ function clashOf(a: Definition, b: Definition, traefiks: readonly Service[]): Om
     ? stackOf(a.owner.spec) === stackOf(b.owner.spec) || a.rules.every((rule) => b.rules.includes(rule))
     : isDeepStrictEqual(a.settings, b.settings);
   if (isHarmless) return undefined;
-  const readers = traefiks.filter((traefik) => shareNetwork(traefik, a.owner) && shareNetwork(traefik, b.owner));
-  if (readers.length === 0 && !shareNetwork(a.owner, b.owner)) return undefined;
+  const [ofA, ofB] = [serviceNetworks(a.owner.spec), serviceNetworks(b.owner.spec)];
+  const readers = traefiks.filter(({ spec }) => [ofA, ofB].every((own) => shareNetwork(serviceNetworks(spec), own)));
+  if (readers.length === 0 && !shareNetwork(ofA, ofB)) return undefined;
   const services = [nameOf(a.owner), nameOf(b.owner)];
   return {
     services,
@@ -110,8 +111,4 @@ function readsAll({ spec }: Service, provider: Definition['provider']): boolean 
   if (words.length === 0 || words.some((word) => /constraints/i.test(word))) return false;
   const readsSwarm = words.some((word) => SWARM_PROVIDER.test(word));
   return provider === 'swarm' ? readsSwarm : !readsSwarm && spec?.mode.case !== 'global';
-}
-
-function shareNetwork(a: Service, b: Service): boolean {
-  return serviceNetworks(a.spec).some(({ target }) => serviceNetworks(b.spec).some((one) => one.target === target));
 }
