@@ -176,13 +176,23 @@ export function isOnlyData(tx: ReadTransaction, { changed, created }: RollbackCh
   return created.length === 0 && changed.every(isSameOtherwise);
 }
 
+/** The part of {@link markFor} that takes a mark away. It is much cheaper, because it asks for no running tasks. */
+export function setbackOf(view: StackView): 'failed' | 'new' | undefined {
+  const { tx, services, latest } = view;
+  if (releasesIn(view, services).some(({ step }) => step === Release_Step.WITHDRAWN)) return 'failed';
+  if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
+  if (failedUrls(latest.urls).some(({ status }) => status === NOT_FOUND)) return 'failed';
+  const urlFailure = urlFailureOf(tx, services);
+  if (urlFailure === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
+  return suspectRevisions(view).length > 0 ? 'new' : undefined;
+}
+
 /**
  * Judges the current revision by its services, tasks and URLs. Returns undefined if the revision's mark should stay as it is.
  */
 export function markFor(view: StackView): RevisionMark | undefined {
   const { tx, services, latest, current, nowMs } = view;
-  const urlFailure = urlFailureOf(tx, services);
-  const setback = setbackOf(view);
+  const [setback, urlFailure] = [setbackOf(view), urlFailureOf(tx, services)];
   if (setback !== undefined || urlFailure === 'broken') return setback;
   // A good revision stays good here: nothing has crashed, so missing tasks have only lost their node, which is not the
   // revision's fault. While a failed update awaits a decision, the revision's mark does not change either.
@@ -196,16 +206,6 @@ export function markFor(view: StackView): RevisionMark | undefined {
   if (services.some((service) => isCrashing(latest, service))) return 'ran';
   const isGood = leastMs >= THRESHOLDS.revision.steadyMs && !services.some((service) => hasLostAllNodes(view, service));
   return isGood ? 'good' : 'ran';
-}
-
-/** The part of {@link markFor} that takes a mark away. It is much cheaper, because it asks for no running tasks. */
-export function setbackOf(view: StackView): 'failed' | 'new' | undefined {
-  const { tx, services, latest } = view;
-  if (releasesIn(view, services).some(({ step }) => step === Release_Step.WITHDRAWN)) return 'failed';
-  if (services.some((service) => failsRevision(view, service)) || shareAPort(services)) return 'failed';
-  if (failedUrls(latest.urls).some(({ status }) => status === NOT_FOUND)) return 'failed';
-  if (urlFailureOf(tx, services) === 'broken') return failedUrls(latest.urls).length > 0 ? 'failed' : undefined;
-  return suspectRevisions(view).length > 0 ? 'new' : undefined;
 }
 
 /** The revisions from before the current one with a version whose release has failed, as when it was scaled since. */
