@@ -10,7 +10,7 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
-import { cached, type Pace } from '../base/index.js';
+import type { Pace } from '../base/index.js';
 import { groupReplicas, keyOfReplica, type ReplicaGroup } from './replica-groups.js';
 
 /** When a replica counts as running. The more harm a false positive would do, the longer it must have run. */
@@ -45,6 +45,8 @@ const SAMPLE_MAX = 200;
 
 const NO_TASKS: readonly Task[] = [];
 
+const groupedLists = new WeakMap<readonly Task[], readonly Replica[]>();
+
 /** How one replica of a service is doing. */
 export interface Replica extends ReplicaGroup<Task> {
   /** The tasks that ended without being stopped or removed. */
@@ -57,7 +59,22 @@ export interface Replica extends ReplicaGroup<Task> {
  */
 export function replicasOf({ spec }: Service, tasks: readonly Task[]): readonly Replica[] {
   const isReplicatedJob = spec?.mode.case === 'replicatedJob';
-  return isReplicatedJob || tasks.length < LONG_LIST ? grouped(tasks, isReplicatedJob) : groupedOnce(tasks);
+  if (isReplicatedJob || tasks.length < LONG_LIST) return grouped(tasks, isReplicatedJob);
+  const replicas = groupedLists.get(tasks) ?? grouped(tasks, false);
+  groupedLists.set(tasks, replicas);
+  return replicas;
+}
+
+/**
+ * Prepares the tasks of a large service for a rule that cannot yield. Their replicas are then known, and they stand in
+ * the order of their slots, in which memory is read much faster than in the order of their ids.
+ */
+export async function pregrouped(service: Service, tasks: readonly Task[], pace: Pace): Promise<readonly Task[]> {
+  const replicas = await pacedReplicasOf(service, tasks, pace);
+  const ordered: Task[] = [];
+  await pace.inParts(replicas, (part) => ordered.push(...part.flatMap((replica) => replica.tasks)));
+  groupedLists.set(ordered, replicas);
+  return ordered;
 }
 
 /** Like {@link replicasOf}, but yields within a large service. */
@@ -83,8 +100,6 @@ export function sampleOf<T>(replicas: readonly T[]): readonly T[] {
   const step = Math.ceil(replicas.length / SAMPLE_MAX);
   return replicas.filter((_, at) => at % step === 0);
 }
-
-const groupedOnce = cached((tasks: readonly Task[]) => grouped(tasks, false));
 
 function grouped(tasks: readonly Task[], isReplicatedJob: boolean): readonly Replica[] {
   return groupReplicas(tasks, {

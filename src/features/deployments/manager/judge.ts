@@ -5,9 +5,12 @@ import {
   timestampFromMs,
   type DeployedService,
   type Deployment,
+  type Task,
 } from '../../../api/index.js';
-import { SECOND_MS } from '../../../base/index.js';
-import { by, type ReadTransaction } from '../../../store/index.js';
+import { SECOND_MS, type Pace } from '../../../base/index.js';
+import { pregrouped } from '../../../specs/replicas.js';
+import { declaredTasks } from '../../../specs/service-progress.js';
+import { by, type ReadTransaction, type Store } from '../../../store/index.js';
 import { lacksNode, stackSettings } from '../../stacks/model/index.js';
 import { judgeReleases } from './judge-releases.js';
 import { judgeService, type SwarmSnapshot } from './judge-service.js';
@@ -17,6 +20,12 @@ const { WORKING, WAITING, STALLED, DONE, FAILED, HELD_BACK, OVERTAKEN } = Deploy
 
 /** How long a deployment continues after a failure, so that its record tells what became of the other services. */
 const FAILURE_GRACE_MS = 5 * SECOND_MS;
+
+/** Judging a service with this many replicas takes tens of milliseconds. */
+const LARGE_REPLICAS_MIN = 2_000;
+
+/** Tasks by the id of their service. */
+export type TasksRead = ReadonlyMap<string, readonly Task[]>;
 
 /**
  * Judges each service of a running deployment, and returns the record with the new states. The deployment has succeeded
@@ -57,12 +66,24 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
   return ended(Deployment_State.FAILED, causes.length > 0 ? causes : inState(HELD_BACK));
 }
 
-/** Judges a deployment by what the store holds. */
-export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number): Deployment {
+/** Reads and groups the tasks of the deployment's large services, and yields meanwhile. */
+export async function readAhead(store: Pick<Store, 'view'>, deployment: Deployment, pace: Pace): Promise<TasksRead> {
+  const read = new Map<string, readonly Task[]>();
+  for (const { serviceId } of deployment.services) {
+    const service = store.view((tx) => tx.get('service', serviceId));
+    if (service === undefined || declaredTasks(service) < LARGE_REPLICAS_MIN) continue;
+    const tasks = store.view((tx) => tx.find('task', by.service(serviceId)));
+    read.set(serviceId, await pregrouped(service, tasks, pace));
+  }
+  return read;
+}
+
+/** Judges a deployment by what the store holds, or held when {@link readAhead} read it. */
+export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number, read?: TasksRead): Deployment {
   return judgeDeployment(deployment, {
     serviceOf: (id) => tx.get('service', id),
     services: () => tx.find('service', by.all()),
-    tasksOf: (id) => tx.find('task', by.service(id)),
+    tasksOf: (id) => read?.get(id) ?? tx.find('task', by.service(id)),
     nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
     nowMs,
   });

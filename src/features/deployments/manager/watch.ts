@@ -41,7 +41,7 @@ import {
   servicesOfStack,
 } from '../../stacks/model/index.js';
 import { judgeUrls, type CheckUrls } from './judge-urls.js';
-import { judgeIn } from './judge.js';
+import { judgeIn, readAhead, type TasksRead } from './judge.js';
 import { orphanedParts, writeNextPart, type WriteDeps } from './parts.js';
 
 /**
@@ -134,7 +134,7 @@ export class DeploymentWatch implements Reconciler {
     for (const [key, watched] of this.#watched) {
       if (watched.dueMs > clock.monotonicMs()) continue;
       await isolation.run(key, async () => {
-        const pauseMs = await this.#reconcile(watched);
+        const pauseMs = await this.#reconcile(watched, pace);
         if (pauseMs === undefined) this.#watched.delete(key);
         else watched.dueMs = clock.monotonicMs() + pauseMs;
       });
@@ -149,14 +149,15 @@ export class DeploymentWatch implements Reconciler {
    * Writes the deployment's next part, or judges it. Returns the pause until the next call, or undefined once it has
    * ended.
    */
-  async #reconcile(watched: Watched): Promise<number | undefined> {
+  async #reconcile(watched: Watched, pace: Pace): Promise<number | undefined> {
     const { store, clock, log } = this.deps;
     const stored = store.view((tx) => recordOf(tx, watched));
     if (stored?.state === Deployment_State.WRITING) {
       await this.#write(watched);
       return PART_PAUSE_MS;
     }
-    const deployment = await store.update((tx) => this.#judge(tx, watched));
+    const read = stored && (await readAhead(store, stored, pace));
+    const deployment = await store.update((tx) => this.#judge(tx, watched, read));
     if (deployment === undefined) return undefined;
     const { stack, state, services, urls } = deployment;
     if (isFinished(deployment)) {
@@ -172,10 +173,10 @@ export class DeploymentWatch implements Reconciler {
     return Math.max(POLL_MS_MIN, ageMs, sizeMs);
   }
 
-  #judge(tx: WriteTransaction, watched: Watched): Deployment | undefined {
+  #judge(tx: WriteTransaction, watched: Watched, read: TasksRead | undefined): Deployment | undefined {
     const stored = recordOf(tx, watched);
     if (stored?.state !== Deployment_State.RUNNING) return undefined;
-    const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs()), this.deps.checkUrls);
+    const judged = judgeUrls(tx, judgeIn(tx, stored, this.deps.clock.nowMs(), read), this.deps.checkUrls);
     if (!equals(DeploymentSchema, stored, judged)) putDeployment(tx, this.deps.random, judged);
     if (judged.state === Deployment_State.FAILED) noteFailures(tx, judged, this.deps);
     if (judged.state === Deployment_State.SUCCEEDED && isSingleRequest(judged)) {
