@@ -8,6 +8,8 @@ import {
   NAMESPACE_LABEL,
   Release_Step,
   ServiceSpecSchema,
+  TaskState,
+  taskState,
   UpdateConfig_UpdateOrder,
   type Task,
 } from '../../../src/api/index.js';
@@ -177,7 +179,8 @@ async function begin(shop: Shop = {}) {
   await pass(60_000);
   seen.started.length = 0;
   const looks = { tasksOf, images, record, release, findings, revisions };
-  return { ...looks, cluster, app, seen, until, pass, reach, run, submit, deploy, failsAThird, kill, killLeader };
+  const faults = { failsAThird, kill, killLeader };
+  return { ...looks, ...faults, cluster, traefik, app, seen, until, pass, reach, run, submit, deploy };
 }
 
 const times = (count: number, image: string): string => Array.from({ length: count }, () => image).join(' ');
@@ -444,6 +447,15 @@ describe('a missing page that is not compared', () => {
     await pass(60_000);
     expect(revisions()).toEqual(['good', 'failed']);
     expect(await deploy('web:2')).toMatchObject({ code: 1 });
+  });
+
+  it('goes back if the new task answers before the leader hears that it runs', async () => {
+    const { app, traefik, deploy, images } = await begin({ order: STOP_FIRST });
+    app.script = () => ({ startMs: 10_000 });
+    traefik.checkDelayMs = 5_000;
+    traefik.isReached = (task) => [TaskState.STARTING, TaskState.RUNNING].includes(taskState(task));
+    app.ofNew = () => MISSING;
+    expect([(await deploy('web:2')).code, images()]).toEqual([1, 'web:1']);
   });
 
   it('may go if it is no longer checked', async () => {

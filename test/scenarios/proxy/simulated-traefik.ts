@@ -3,6 +3,7 @@
 import { vi } from 'vitest';
 
 import { TaskState, taskState, type Task } from '../../../src/api/index.js';
+import { NEVER, sleep } from '../../../src/base/index.js';
 import { DURATION_BOUNDS } from '../../../src/features/proxy/model/request-counts.js';
 import { METRICS_URL } from '../../../src/features/proxy/model/traefik-monitoring.js';
 import type { SimCluster } from '../../../src/sim/cluster.js';
@@ -34,13 +35,18 @@ interface RoutesFile {
 
 export class SimulatedTraefik {
   application: Application = () => ({ status: 200 });
+  /** Whether a virtual address leads to a task. Its node may let it in before the leader hears that it runs. */
+  isReached = (task: Task): boolean => taskState(task) === TaskState.RUNNING;
+  /** How long a URL check is on its way, as when its connection is retried until a task listens. */
+  checkDelayMs = 0;
   readonly #proxies = new Map<string, Proxy>();
   #turn = 0;
 
   /** Call it before the cluster's first node starts, and restore the mocks after the test. */
   constructor(private readonly cluster: SimCluster) {
     const begin = (task: Task): Proxy => {
-      const proxy = this.#proxies.get(task.id) ?? new Proxy(cluster, (url, isCheck) => this.#answer(url, isCheck));
+      const send = (url: string, isCheck: boolean): Answer => this.#answer(url, isCheck);
+      const proxy = this.#proxies.get(task.id) ?? new Proxy(cluster, send, () => this.checkDelayMs);
       this.#proxies.set(task.id, proxy);
       return proxy;
     };
@@ -73,7 +79,7 @@ export class SimulatedTraefik {
           .find('service', by.all())
           .find(({ endpoint }) => endpoint?.virtualIps.some(({ addr }) => addr.startsWith(prefix)))?.id;
       // A virtual address lets go of a task only while that stops.
-      const reached = all.some(hasAddress) ? running : all.filter((one) => taskState(one) === TaskState.RUNNING);
+      const reached = all.some(hasAddress) ? running : all.filter(this.isReached);
       const others = reached.filter((one) => one.serviceId === serviceId);
       return running.find(hasAddress) ?? others[this.#turn % others.length];
     });
@@ -91,6 +97,7 @@ class Proxy {
   constructor(
     private readonly cluster: SimCluster,
     private readonly send: (url: string, isCheck: boolean) => Answer,
+    private readonly checkDelayMs: () => number,
   ) {}
 
   readonly operations = {
@@ -112,6 +119,8 @@ class Proxy {
   }
 
   async *#output(command: readonly string[]) {
+    const delayMs = command.some((word) => word.includes('/check?')) ? this.checkDelayMs() : 0;
+    if (delayMs > 0) await sleep(this.cluster.clock, delayMs, NEVER);
     const lines = command.filter((word) => word.startsWith('http:')).flatMap((url) => this.#linesAt(url));
     yield { case: 'data', value: Buffer.from(lines.join('\n')) } as const;
   }

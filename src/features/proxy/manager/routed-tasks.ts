@@ -9,6 +9,7 @@ import {
   type ServiceSpec,
   type Task,
 } from '../../../api/index.js';
+import { isLive } from '../../../specs/replicas.js';
 import { isOfCurrentVersion, sameProgram } from '../../../specs/task-dirty.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
 import { HOST_LABEL, hostsOf, HTTP2_LABEL, REDIRECT_LABEL, routeKey, type Route } from '../model/index.js';
@@ -25,6 +26,16 @@ export function runningTasks(tx: ReadTransaction, serviceId: string): readonly T
     .find('task', by.service(serviceId))
     .filter((task) => taskState(task) === TaskState.RUNNING)
     .filter(({ nodeId }) => (tx.get('node', nodeId)?.status?.state ?? NodeStatus_State.DOWN) !== NodeStatus_State.DOWN);
+}
+
+/**
+ * Whether a request may have reached the service's newest version. A node lets requests into a task before the leader
+ * hears that it runs, so only a running old task without a starting successor rules that out.
+ */
+export function mayNewestAnswer(tx: ReadTransaction, { id, spec }: Service): boolean {
+  const hasBegun = (task: Task): boolean => isLive(task) && taskState(task) >= TaskState.STARTING;
+  const begun = tx.find('task', by.service(id)).filter(hasBegun);
+  return runningTasks(tx, id).length === 0 || begun.some((task) => sameProgram(task.spec, spec?.task));
 }
 
 /** Whether the task is meant to keep running. False once it has been told to stop. */

@@ -110,7 +110,7 @@ interface PageAnswer {
   readonly url: string;
   /** 0 if there is none. */
   readonly status: number;
-  /** Whether the service's newest version runs, and so may have given the answer. */
+  /** Whether the service's newest version may have given the answer. */
   readonly isOfNewest: () => boolean;
 }
 

@@ -25,7 +25,7 @@ import { isMonitored, putSiteStates, routeId, siteStates } from '../model/site-s
 import { isServerError } from '../model/url-checks.js';
 import { outagesOf, type DownSite, type OutageDeps } from './outages.js';
 import { ReleaseTraffic } from './release-traffic.js';
-import { isStaying, runningTasks } from './routed-tasks.js';
+import { isStaying, mayNewestAnswer, runningTasks } from './routed-tasks.js';
 import { classifyFailures, classifyPages, failingAmong, outageStatus } from './site-rules.js';
 import { siteOfTask, watchedSites, type WatchedSite } from './watched-site.js';
 import { HISTORY_MINUTES, minuteOf, Traffic, WINDOW_MS } from './traffic.js';
@@ -236,7 +236,7 @@ export class SiteWatch implements Component {
   #examinePages(tx: ReadTransaction, sites: readonly WatchedSite[], stored: SiteStates) {
     const answers = sites.flatMap((site) => {
       const { target, service } = site;
-      const isOfNewest = () => runningTasks(tx, service.id).some(({ spec }) => sameProgram(spec, service.spec?.task));
+      const isOfNewest = () => mayNewestAnswer(tx, service);
       return target ? { url: target.url, status: this.checker.answerOf(site)?.status ?? 0, isOfNewest } : [];
     });
     return classifyPages(stored, answers, this.deps.clock.nowMs());
