@@ -24,8 +24,8 @@ const FAILURE_GRACE_MS = 5 * SECOND_MS;
 /** Judging a service with this many replicas takes tens of milliseconds. */
 const LARGE_REPLICAS_MIN = 2_000;
 
-/** Tasks by the id of their service. */
-export type TasksRead = ReadonlyMap<string, readonly Task[]>;
+/** Tasks by the id of their service: as the store has listed them, and grouped. */
+export type TasksRead = ReadonlyMap<string, Readonly<Record<'listed' | 'grouped', readonly Task[]>>>;
 
 /**
  * Judges each service of a running deployment, and returns the record with the new states. The deployment has succeeded
@@ -68,23 +68,35 @@ export function judgeDeployment(deployment: Deployment, snapshot: SwarmSnapshot)
 
 /** Reads and groups the tasks of the deployment's large services, and yields meanwhile. */
 export async function readAhead(store: Pick<Store, 'view'>, deployment: Deployment, pace: Pace): Promise<TasksRead> {
-  const read = new Map<string, readonly Task[]>();
+  const read = new Map<string, Record<'listed' | 'grouped', readonly Task[]>>();
   for (const { serviceId } of deployment.services) {
     const service = store.view((tx) => tx.get('service', serviceId));
     if (service === undefined || declaredTasks(service) < LARGE_REPLICAS_MIN) continue;
-    const tasks = store.view((tx) => tx.find('task', by.service(serviceId)));
-    read.set(serviceId, await pregrouped(service, tasks, pace));
+    const listed = store.view((tx) => tx.find('task', by.service(serviceId)));
+    read.set(serviceId, { listed, grouped: await pregrouped(service, listed, pace) });
   }
   return read;
 }
 
-/** Judges a deployment by what the store holds, or held when {@link readAhead} read it. */
+/**
+ * Judges a deployment by what the store holds, or held when {@link readAhead} read it. If a task has changed since, the
+ * deployment does not succeed yet.
+ */
 export function judgeIn(tx: ReadTransaction, deployment: Deployment, nowMs: number, read?: TasksRead): Deployment {
-  return judgeDeployment(deployment, {
+  const judged = judgeDeployment(deployment, {
     serviceOf: (id) => tx.get('service', id),
     services: () => tx.find('service', by.all()),
-    tasksOf: (id) => read?.get(id) ?? tx.find('task', by.service(id)),
+    tasksOf: (id) => read?.get(id)?.grouped ?? tx.find('task', by.service(id)),
     nodes: new Map(tx.find('node', by.all()).map((node) => [node.id, node])),
     nowMs,
+  });
+  const isUnproven = judged.state === Deployment_State.SUCCEEDED && read !== undefined && !isCurrent(tx, read);
+  return isUnproven ? deployment : judged;
+}
+
+function isCurrent(tx: ReadTransaction, read: TasksRead): boolean {
+  return [...read].every(([serviceId, { listed }]) => {
+    const tasks = tx.find('task', by.service(serviceId));
+    return tasks.length === listed.length && tasks.every((task, at) => task === listed[at]);
   });
 }
