@@ -11,6 +11,8 @@ it.each([
   ['a certificate that was renewed', '/etc/letsencrypt/archive/cert2.pem', 150, true],
   ['a database that the start has created', '/srv/ledger/db.sqlite3', 200, true],
   ['the journal of a database', '/app/app.db-wal', 200, true],
+  ['a database among temporary files', '/app/tmp/app.db', 200, true],
+  ['the database of a cache', '/app/tmp/cache/index.db', 210, false],
   ['a file of the first start', '/etc/nginx/conf.d/default.conf', 100.5, false],
   ['a file of the last start', '/app/settings.json', 200.5, false],
   ['a copy with an earlier time', '/var/www/index.php', 1, false],

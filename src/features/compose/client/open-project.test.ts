@@ -419,6 +419,7 @@ describe('--adopt', () => {
     ['=app', 'beta could not be asked (it is down)', () => (nodes.beta = { unanswered: 'it is down' })],
     ['=app', 'or --adopt=app@gamma', () => (runs(), (nodes.gamma = nodes.beta))],
     ['=app', 'its service cron is not in these files', () => runs({}, [], { service: 'cron' })],
+    ['=app', 'app-db-1 may have data outside its volumes', () => runs({ ownFiles: { isListUnknown: true } })],
     ['=app', 'it is from docker compose run', () => runs({}, [], { isOneOff: true })],
     [
       '=app',

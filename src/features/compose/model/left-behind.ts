@@ -85,13 +85,19 @@ export function leftBehindNotices(
 export function checkOwnData(matched: MatchedContainer, hostname: string, remarks: Remarks): void {
   const { container, details, namedService } = matched;
   const files = details.dataFiles.filter((path) => !providedPaths(matched).includes(path));
-  if (files[0] === undefined || isJob(namedService)) return;
+  if (isJob(namedService)) return;
+  const loss = { fate: DataLoss_Fate.SET_ASIDE, name: container.name, hostname };
+  if (details.ownFiles?.isListUnknown === true)
+    remarks.lose(DataLoss_Kind.DATA, {
+      ...loss,
+      text: `${container.name} may have data outside its volumes, but the engine cannot list its files while they change`,
+      remedy: `to find out, try again, or stop that container on ${hostname} first`,
+    });
+  if (files[0] === undefined) return;
   const directory = posix.dirname(files[0]);
   const copy = `${commandLine(argv`docker cp ${`${container.name}:${directory}`} -`)} | sudo tar -x`;
   remarks.lose(DataLoss_Kind.DATA, {
-    fate: DataLoss_Fate.SET_ASIDE,
-    name: container.name,
-    hostname,
+    ...loss,
     paths: files.map((path) => posix.dirname(path)),
     text: `${container.name} has data outside its volumes, such as ${listOf(files)}, and the stack would start without them`,
     remedy: `to keep them, stop that container on ${hostname}, copy them out with ${copy}, mount the copy in the Compose file, and run docker compose up -d`,
