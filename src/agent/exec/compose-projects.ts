@@ -41,8 +41,8 @@ export interface ComposeProjects {
   envFiles(project: string, path: string, signal: AbortSignal): Promise<ProjectEnvFile[]>;
   /** The mount points below these directories of the node, as far as the executor can see them. */
   innerMounts?(directories: readonly string[]): Promise<string[]>;
-  /** As `ProjectReport.fileHashes` describes, for the files at and below these paths of the node. */
-  hashFiles?(paths: readonly string[]): Promise<Record<string, string>>;
+  /** As `ProjectReport.fileHashes` describes, for the files at and below this path of the node. */
+  hashFiles?(path: string): Promise<Record<string, string>>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
   /** Creates a volume that is bound to the project's folder. Refuses if a volume of that name has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;

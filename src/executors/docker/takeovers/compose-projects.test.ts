@@ -23,7 +23,8 @@ function begin(answers: Record<string, object> = {}, lists: Record<string, Entry
   const labelled = async (path: string, label: string) =>
     (lists[path] ?? []).filter(({ Labels }) => Object.entries(Labels).some((pair) => pair.join('=') === label));
   const clock = { nowMs: () => 0 };
-  const engine = { clock, call, callIfPresent: call, labelled, find: async (path: string) => answers[path] };
+  const find = async (path: string) => answers[path];
+  const engine = { clock, call, callIfPresent: call, labelled, find, localPath: async () => undefined };
   return { projects: new EngineProjects(engine as unknown as Engine, {} as AsideVolumes), changes };
 }
 
@@ -90,4 +91,8 @@ it('binds a folder only if no volume of that name has other files', async () => 
   await expect(bind({ device: '/srv/data' })).resolves.toBeUndefined();
   await expect(bind({ device: '/srv/other' })).rejects.toThrow('exists already, with other files');
   await expect(bind(null)).rejects.toThrow('exists already, with other files');
+});
+
+it('does not take a path that is out of reach for one without files', async () => {
+  await expect(begin().projects.hashFiles('/srv/app/web')).rejects.toThrow('cannot read /srv/app/web');
 });

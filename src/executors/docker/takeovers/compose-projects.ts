@@ -102,15 +102,11 @@ export class EngineProjects implements ComposeProjects {
     return found;
   }
 
-  async hashFiles(paths: readonly string[]): Promise<Record<string, string>> {
-    const hashes: Record<string, string> = {};
-    for (const path of paths) {
-      const local = KERNEL_PATH.test(path) ? undefined : await this.engine.localPath(path);
-      if (local === undefined) continue;
-      const listed = hashesOfFiles((isLeftOut) => treeAt(local, isLeftOut)) ?? new Map([['', '']]);
-      for (const [below, hash] of listed) hashes[posix.join(path, below)] = hash;
-    }
-    return hashes;
+  async hashFiles(path: string): Promise<Record<string, string>> {
+    const local = KERNEL_PATH.test(path) ? undefined : await this.engine.localPath(path);
+    if (local === undefined) throw refusal(`swarmd cannot read ${path}`);
+    const listed = hashesOfFiles((isLeftOut) => treeAt(local, isLeftOut)) ?? new Map([['', '']]);
+    return Object.fromEntries([...listed].map(([below, hash]) => [posix.join(path, below), hash]));
   }
 
   async save(project: string, signal: AbortSignal): Promise<SavedProject> {

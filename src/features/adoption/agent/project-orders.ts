@@ -102,7 +102,7 @@ export class ProjectOrders {
       case 'findMounts':
         return { innerMounts: (await projects.innerMounts?.(action.value.directories)) ?? [] };
       case 'hash':
-        return { fileHashes: (await projects.hashFiles?.(action.value.paths)) ?? {} };
+        return { fileHashes: (await projects.hashFiles?.(action.value)) ?? {} };
       case 'save':
         return { saved: await this.#save(action.value, signal) };
       case 'bind':

@@ -19,6 +19,7 @@ import { stillTakingOverError } from '../model/admission.js';
 import { adoptedProjects } from '../model/adopted-projects.js';
 import { withChoices } from '../model/own-files.js';
 import { isUnderWay, projectOf, takeovers, withoutVariables } from '../model/takeovers.js';
+import { readFileHashes } from './file-hashes.js';
 import { ProjectNodes } from './project-nodes.js';
 import { deploymentOf, objectIdsOf, plannedContainers } from './takeover-rules.js';
 import { TakeoverSteps, type StepDeps } from './takeover-steps.js';
@@ -68,7 +69,9 @@ export class TakeoverServer implements Component {
       readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
       findInnerMounts: (request, { signal }) =>
         this.#nodes.ask(request, { case: 'findMounts', value: request }, signal),
-      readFileHashes: (request, { signal }) => this.#nodes.ask(request, { case: 'hash', value: request }, signal),
+      readFileHashes: async (request, { signal }) => ({
+        nodes: await readFileHashes(request, { store: this.deps.store, projectNodes: this.#nodes }, signal),
+      }),
       prepareTakeover: async ({ nodeId, folders, images }, { signal }) => {
         for (const image of images) await supplyImage(image, nodeId, this.deps, signal);
         if (folders.length > 0) await this.#nodes.ask({ nodeId }, { case: 'bind', value: { folders } }, signal);

@@ -48,7 +48,7 @@ let allProfiles: object | undefined;
 /** The files of the checkout, by the path that is mounted. */
 let trees: Record<string, (typeof KEY)[]>;
 /** Git's ids of the files that a node has, by path, and of those that the checkout's commits have had. */
-let onNode: () => Record<string, string>;
+let onNode: { fileHashes?: Record<string, string>; problem?: string };
 let committed: string[];
 let details: Details[];
 let assigned: string[];
@@ -134,7 +134,7 @@ beforeEach(async () => {
       inspectProject: async () => ({ containers: details }),
       compareProject: (request: CompareProjectRequest) => compare(request),
       readEnvFiles: async () => ({}),
-      readFileHashes: async () => ({ fileHashes: onNode() }),
+      readFileHashes: async () => ({ nodes: [{ hostname: 'beta', ...onNode }] }),
       prepareTakeover: async () => ({}),
       getTakeover: async () =>
         earlier.length === 0 ? {} : { takeover: { state: earlier.shift(), reason: 'no such table' } },
@@ -535,13 +535,13 @@ describe("the server's files", () => {
     });
 
     it.each(['edited', 'first'])('are replaced by the checkout if it knows their content: %s', async (text) => {
-      onNode = () => ({ '/srv/app/web/rates': idOf(text) });
+      onNode = { fileHashes: { '/srv/app/web/rates': idOf(text) } };
       await told('--replace-running');
       expect(mounts()).not.toContain('/srv/app/web:/web');
     });
 
     it('are replaced only as a named loss if cron has rewritten them', async () => {
-      onNode = () => ({ '/srv/app/web/rates': idOf('by cron') });
+      onNode = { fileHashes: { '/srv/app/web/rates': idOf('by cron') } };
       const refusal = await told('--replace-running');
       expect(refusal).toMatch(/beta has other content in \/srv\/app\/web\/rates.*mount \/srv\/app\/web instead/);
       expect(mounts()).toContain('/srv/app/web:/web');
@@ -550,9 +550,7 @@ describe("the server's files", () => {
     });
 
     it('stay while the node cannot tell, unless the file chooses the checkout', async () => {
-      onNode = () => {
-        throw new SwarmError(Code.FAILED_PRECONDITION, 'node beta has not answered');
-      };
+      onNode = { problem: 'node beta has not answered' };
       expect(await told('--replace-running')).toMatch(/cannot be compared \(node beta has not answered\).*--lose/);
       write(READING, from('here'));
       await told('--replace-running');

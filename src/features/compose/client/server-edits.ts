@@ -1,19 +1,19 @@
-import { DataLoss_Kind, Mount_Type } from '../../../api/index.js';
-import { Code, errorText, isSwarmError, listOf } from '../../../base/index.js';
-import { isStock } from '../../../specs/node-programs.js';
+import { DataLoss_Kind, Mount_Type, type NodeFileHashes } from '../../../api/index.js';
+import { Code, isSwarmError, listOf } from '../../../base/index.js';
 import { hashesOfFiles } from '../../adoption/model/digests.js';
 import { longCall } from '../../connection.js';
 import { projectPath } from '../../folders/model/folder-names.js';
 import { HERE } from '../model/folder-settings.js';
-import { deployedContainer, deployedPinOf, type DeployTarget } from '../model/placement.js';
+import { deployedAs, deployedContainer, type DeployTarget } from '../model/placement.js';
 import { namedServicesOf, type Project, type ProjectService } from '../model/project.js';
 import type { Remarks } from '../model/remarks.js';
 import type { ProjectDeps } from './compose-cli.js';
 import type { ProjectFolders } from './project-folders.js';
 
-/** A path that the services read on a node now, and for which they will get a copy from this checkout. */
+/** A path that a service reads on its nodes now, and for which it will get a copy from this checkout. */
 interface Replacement {
-  readonly nodeId: string;
+  readonly serviceId: string;
+  readonly target: string;
   readonly onNode: string;
   readonly source: string;
 }
@@ -31,56 +31,66 @@ export async function checkServerEdits(
   deployTarget: DeployTarget,
   remarks: Remarks,
 ): Promise<void> {
+  // Nobody else may change a service that has a bind mount.
   if (!deps.isAdmin) return;
+  const named = new Set<string>();
   for (const replacement of replacementsOf(folders, sent, deployTarget)) {
-    const { nodeId, onNode, source } = replacement;
-    const hostname = deployTarget.hostnames.get(nodeId) ?? nodeId;
-    const doubt = await doubtAbout(replacement, hostname, deps);
+    const { onNode, source } = replacement;
+    const doubt = named.has(source) ? undefined : await doubtAbout(replacement, deps);
     if (doubt === undefined) continue;
+    named.add(source);
     const name = projectPath(source, deployTarget);
     remarks.lose(DataLoss_Kind.SETTING, {
       name,
-      text: `the services would get this checkout's ${name} in place of ${onNode}, but ${doubt}`,
-      remedy: `to keep following ${hostname}, mount ${onNode} instead; or copy its files into this checkout`,
+      text: `the services would get this checkout's ${name} in place of ${onNode}, but ${doubt.text}`,
+      remedy: `to keep following ${doubt.hostname}, mount ${onNode} instead; or copy its files into this checkout`,
       source,
     });
   }
 }
 
 function replacementsOf({ project, settings }: ProjectFolders, sent: Project, deployTarget: DeployTarget) {
-  const all = namedServicesOf(project).flatMap((namedService) => {
-    const nodeId = deployedPinOf(namedService, deployTarget);
-    // A stock node cannot tell what it has.
-    if (nodeId === undefined || deployTarget.nodes.some((node) => node.id === nodeId && isStock(node))) return [];
+  return namedServicesOf(project).flatMap((namedService) => {
+    const serviceId = deployedAs(namedService, deployTarget)?.id ?? '';
     const deployed = deployedContainer(namedService, deployTarget)?.mounts ?? [];
     return (namedService.service.volumes ?? []).flatMap((mount): Replacement | [] => {
       const { source = '', target } = mount;
       const isSent = isBindAt(target, namedService.service) && !isBindAt(target, sent.services[namedService.name]);
       const bound = deployed.find((one) => one.type === Mount_Type.BIND && one.target === target);
       const isChosen = settings.get(source)?.from === HERE;
-      return isSent && bound !== undefined && !isChosen ? { nodeId, onNode: bound.source, source } : [];
+      return isSent && bound !== undefined && !isChosen ? { serviceId, target, onNode: bound.source, source } : [];
     });
   });
-  return new Map(all.map((one) => [one.source, one])).values();
 }
 
 function isBindAt(target: string, service: ProjectService | undefined): boolean {
   return service?.volumes?.some((mount) => mount.type === 'bind' && mount.target === target) === true;
 }
 
-/** Why the checkout's copy may lack something. Undefined if it cannot. */
-async function doubtAbout({ nodeId, onNode, source }: Replacement, hostname: string, { connection, docker }: Deps) {
-  try {
-    const { fileHashes } = await connection.adoptions.readFileHashes({ nodeId, paths: [onNode] }, longCall(connection));
-    const own = hashesOfFiles((isLeftOut) => docker.treeAt(source, isLeftOut));
-    const known = new Set([...(own?.values() ?? []), ...(docker.versionsIn?.(source) ?? [])]);
+/** Why the checkout's copy may lack something that a node has. Undefined if it cannot. */
+async function doubtAbout(replacement: Replacement, { connection, docker }: Deps) {
+  const { source } = replacement;
+  const nodes = await filesOnNodes(replacement, connection);
+  const own = hashesOfFiles((isLeftOut) => docker.treeAt(source, isLeftOut));
+  const known = new Set([...(own?.values() ?? []), ...(docker.versionsIn?.(source) ?? [])]);
+  for (const { hostname, fileHashes, problem } of nodes) {
+    if (problem !== '') return { hostname, text: `they cannot be compared (${problem})` };
     const others = Object.entries(fileHashes).flatMap(([path, hash]) => (known.has(hash) ? [] : path));
-    if (others.length === 0) return undefined;
-    return `${hostname} has other content in ${listOf(others.sort())}, which git does not know here either`;
+    const text = `${hostname} has other content in ${listOf(others.sort())}, which git does not know here either`;
+    if (others.length > 0) return { hostname, text };
+  }
+  return undefined;
+}
+
+async function filesOnNodes(
+  { serviceId, target }: Replacement,
+  connection: Deps['connection'],
+): Promise<readonly NodeFileHashes[]> {
+  try {
+    return (await connection.adoptions.readFileHashes({ serviceId, target }, longCall(connection))).nodes;
   } catch (error) {
     // A stock leader cannot ask a node.
-    if (isSwarmError(error, Code.UNIMPLEMENTED)) return undefined;
-    if (!isSwarmError(error, Code.FAILED_PRECONDITION)) throw error;
-    return `they cannot be compared (${errorText(error)})`;
+    if (isSwarmError(error, Code.UNIMPLEMENTED)) return [];
+    throw error;
   }
 }
