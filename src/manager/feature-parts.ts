@@ -33,7 +33,7 @@ import { coordinationParts } from '../features/coordination/manager/service.js';
 import { PreviewExpiry } from '../features/previews/manager/expiry.js';
 import { isPreview } from '../features/previews/model/records.js';
 import { rememberedServices } from '../features/stacks/model/index.js';
-import { askForChanges, DataServer } from '../features/data/manager/index.js';
+import { askForChanges, checkFoldersBeforeRestart, DataServer } from '../features/data/manager/index.js';
 import { DeploymentServer, NodeLosses, RELEASES, type DeploymentDeps } from '../features/deployments/manager/index.js';
 import { CleanupServer } from '../features/disks/manager/index.js';
 import type { ExplainDeps } from '../features/explain/manager/index.js';
@@ -136,6 +136,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       return takeovers.around(request, deploy, signal);
     },
     lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
+    checkRestart: (services, signal) => checkFoldersBeforeRestart(services, folders, signal),
     askForChanges: (questions, signal) => askForChanges(questions, { store, clock, tunnels: tunnels.opener }, signal),
     checkUrls: (...wait) => proxy.sites.waits.check(...wait),
     traffic: () => proxy.sites.releases,

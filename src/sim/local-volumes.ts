@@ -74,7 +74,9 @@ export class SimVolumes implements LocalVolumes {
     read: async (name) => {
       const volume = this.volumes.get(name);
       const stamp = volume && (volume.stamp ?? { id: '', movedTo: '' });
-      return { exists: volume !== undefined, stamp, directory: volume?.device };
+      const directory = volume?.device;
+      const isDirectoryGone = directory !== undefined && !this.directories.has(directory);
+      return { exists: volume !== undefined, stamp, directory, isDirectoryGone };
     },
     write: async (name, stamp) => {
       const volume = this.volumes.get(name);

@@ -14,7 +14,7 @@ export function lostPathRemedy({ spec, previousSpec }: Service, error: string): 
   const source = NO_SOURCE.exec(error)?.[1];
   const path = source ?? NO_DIRECTORY.exec(error)?.[1];
   if (path === undefined) return undefined;
-  const remedy = `put ${path} back on its node; or, if it has moved for good, deploy from its new place`;
+  const remedy = putBackRemedy(path);
   // In a first version the path may be misspelt, unless a deployment has bound the volume of a folder to it.
   const hasFolders = containerOfSpec(spec?.task)?.labels[FOLDERS_LABEL] !== undefined;
   if (previousSpec === undefined) return source === undefined && hasFolders ? remedy : undefined;
@@ -22,6 +22,15 @@ export function lostPathRemedy({ spec, previousSpec }: Service, error: string): 
   const suspects = source === undefined ? sourcesOf(spec, Mount_Type.VOLUME) : [source];
   const earlier = sourcesOf(previousSpec, source === undefined ? Mount_Type.VOLUME : Mount_Type.BIND);
   return suspects.every((one) => earlier.includes(one)) ? remedy : undefined;
+}
+
+/** Why a task that runs on a bound directory must not be replaced. */
+export function goneDirectoryText(directory: string): string {
+  return `the folder ${directory} is gone, so no new task could start: ${putBackRemedy(directory)}`;
+}
+
+function putBackRemedy(path: string): string {
+  return `put ${path} back on its node; or, if it has moved for good, deploy from its new place`;
 }
 
 function sourcesOf(spec: ServiceSpec | undefined, type: Mount_Type): readonly string[] {

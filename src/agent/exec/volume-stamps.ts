@@ -28,6 +28,8 @@ export interface StampedVolume {
   readonly stamp?: Stamp | undefined;
   /** For a project's folder: the directory of this node to which the volume is bound. */
   readonly directory?: string | undefined;
+  /** Whether that directory is known to be missing. */
+  readonly isDirectoryGone?: boolean;
 }
 
 /**

@@ -206,6 +206,23 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     expect(await shell(folder, 'swarmctl task exec album_web.1 cat /uploads/photo </dev/null')).toBe('cat\n');
   });
 
+  useSteps()('surprise: the project is moved away, and then restarted', async () => {
+    const folder = `${home}/srv/diary`;
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./pages:/pages'] };
+    const read = 'swarmctl task exec diary_web.1 cat /pages/monday </dev/null';
+    await writeFiles(folder, { ...composeFile({ web }), 'pages/monday': 'rain' });
+    await shell(folder, `swarmctl stack deploy diary --yes; mv ${folder} ${folder}.old`);
+    for (const restart of ['swarmctl stack restart diary', 'swarmctl service update --force diary_web']) {
+      expect(await shell(home, restart, 1)).toContain(`put ${folder}/pages back`);
+      expect(await shell(home, read)).toBe('rain');
+    }
+    await shell(
+      home,
+      `mv ${folder}.old ${folder}; swarmctl service update --force diary_web; swarmctl stack restart diary`,
+    );
+    expect(await shell(home, read)).toBe('rain');
+  });
+
   useSteps()("surprise: a password's file was edited after the database had read it", async () => {
     const folder = `${home}/srv/vault`;
     const environment = { POSTGRES_PASSWORD_FILE: '/run/secrets/password' };

@@ -558,6 +558,20 @@ describe('another name', () => {
   });
 });
 
+it('restarts no stack while its folder is gone', async () => {
+  const { swarm, deploy, run } = await start();
+  await deploy(uploadsFile());
+  const { directories } = swarm.machine('m1').executor.localVolumes;
+  const files = directories.get('/srv/shop/uploads') ?? [];
+  directories.delete('/srv/shop/uploads');
+  expect(await swarm.run('stack restart shop')).toMatchObject({
+    code: 1,
+    text: expect.stringMatching(/nothing was restarted[^]*put \/srv\/shop\/uploads back/),
+  });
+  directories.set('/srv/shop/uploads', files);
+  await run('stack restart shop');
+});
+
 describe('a folder whose volume was removed', () => {
   const [VOLUME, DIRECTORY] = ['shop_folder.uploads', '/srv/shop/uploads'];
 

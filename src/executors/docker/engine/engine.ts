@@ -85,6 +85,12 @@ export class Engine {
     return undefined;
   }
 
+  /** Whether a path of the engine is absent, and not only out of reach. Root sees all if it sees the engine's directory. */
+  async lacks(path: string): Promise<boolean> {
+    if (process.getuid?.() !== 0 || (await this.localPath(path)) !== undefined) return false;
+    return (await this.localPath(this.dataDir)) !== undefined;
+  }
+
   /** Calls the engine. An unreachable engine is a temporary failure. */
   async call<T = void>(request: EngineRequest, signal: AbortSignal): Promise<T> {
     try {

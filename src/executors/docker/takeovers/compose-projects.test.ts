@@ -24,7 +24,8 @@ function begin(answers: Record<string, object> = {}, lists: Record<string, Entry
     (lists[path] ?? []).filter(({ Labels }) => Object.entries(Labels).some((pair) => pair.join('=') === label));
   const clock = { nowMs: () => 0 };
   const find = async (path: string) => answers[path];
-  const engine = { clock, call, callIfPresent: call, labelled, find, localPath: async () => undefined };
+  const files = { localPath: async () => undefined, lacks: async (path: string) => path === '/gone' };
+  const engine = { clock, call, callIfPresent: call, labelled, find, ...files };
   return { projects: new EngineProjects(engine as unknown as Engine, {} as AsideVolumes), changes };
 }
 
@@ -95,4 +96,5 @@ it('binds a folder only if no volume of that name has other files', async () => 
 
 it('does not take a path that is out of reach for one without files', async () => {
   await expect(begin().projects.hashFiles('/srv/app/web')).rejects.toThrow('cannot read /srv/app/web');
+  expect(await begin().projects.hashFiles('/gone')).toEqual({});
 });

@@ -103,6 +103,7 @@ export class EngineProjects implements ComposeProjects {
   }
 
   async hashFiles(path: string): Promise<Record<string, string>> {
+    if (await this.engine.lacks(path)) return {};
     const local = KERNEL_PATH.test(path) ? undefined : await this.engine.localPath(path);
     if (local === undefined) throw refusal(`swarmd cannot read ${path}`);
     const listed = hashesOfFiles((isLeftOut) => treeAt(local, isLeftOut)) ?? new Map([['', '']]);

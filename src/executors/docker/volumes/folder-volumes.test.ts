@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
 
 import type { Dependencies } from '../../../agent/exec/index.js';
-import { create, Mount_Type, TaskSchema } from '../../../api/index.js';
+import { create, Mount_Type, TaskSchema, TaskState, type Task } from '../../../api/index.js';
 import { NEVER, OneAtATime } from '../../../base/index.js';
 import { ADOPTED_DIRECTORY, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import { packed, partTarget, type Sending } from '../../../features/data/model/sent-files.js';
@@ -129,4 +129,20 @@ it("does not begin with an empty volume beside Compose's folder", async () => {
   const { engine, prepare } = begin();
   engine.find = async () => undefined;
   await expect(prepare('create', 'once', 'seed')).rejects.toThrow('docker compose keeps its files in /srv/site');
+});
+
+it('lets an old task run on if the bound directory is gone', async () => {
+  const { data, engine } = begin();
+  const volume = {
+    Driver: 'local',
+    Mountpoint: data,
+    Labels: { [DIRECTORY_LABEL]: 'true' },
+    Options: { device: '/gone' },
+  };
+  const localPath = async (path: string) => (path === '/gone' ? undefined : path);
+  const without = { ...engine, find: async () => volume, localPath, lacks: async () => true } as unknown as Engine;
+  const prepare = (task: Task) => prepareFolders('create', task, {} as Dependencies, without, NEVER);
+  const successor = create(TaskSchema, { spec: taskWith('once').spec, standby: {}, desiredState: TaskState.READY });
+  await expect(prepare(successor)).rejects.toThrow('put /gone back');
+  await expect(prepare(taskWith('once'))).resolves.toBeUndefined();
 });

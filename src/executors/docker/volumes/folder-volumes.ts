@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, posix } from 'node:path';
 
 import { containerSpec, TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
-import { Mount_Type, stackOf, taskName, type Mount, type Task } from '../../../api/index.js';
+import { isStandingBy, Mount_Type, stackOf, taskName, type Mount, type Task } from '../../../api/index.js';
 import { errorText, refusal } from '../../../base/index.js';
 import { ADOPTED_DIRECTORY, COPY_LABEL, DATA_MOVE_LABEL, DIRECTORY_LABEL } from '../../../features/data/model/index.js';
 import { folderVolumesOf, partsOf, unpacked, type Sending } from '../../../features/data/model/sent-files.js';
@@ -11,6 +11,7 @@ import { Additions } from '../../../platform/project-folders/additions.js';
 import { giveToUser, type Filling } from '../../../platform/project-folders/folder-owners.js';
 import { OpenFolder, unlessMissing, type Owner } from '../../../platform/project-folders/open-folder.js';
 import { renewFiles } from '../../../platform/project-folders/renew-files.js';
+import { goneDirectoryText } from '../../../specs/lost-paths.js';
 import { imageName } from '../containers/container-config.js';
 import type { ContainerStep, StepDeps } from '../containers/container-step.js';
 import { userOfContainer } from '../containers/container-user.js';
@@ -94,14 +95,18 @@ export async function prepareFolders(
 }
 
 async function prepareFolder(name: string, mounts: readonly Mount[], preparation: Preparation): Promise<void> {
-  const { engine, signal } = preparation;
+  const { task, engine, signal } = preparation;
   const volume =
     (await engine.find<EngineVolume>(`/volumes/${encodeURIComponent(name)}`, signal)) ??
     (await create(mounts, preparation));
   const directory = await directoryOf(engine, volume);
   const stateDirectory = await engine.localPath(dirname(volume.Mountpoint));
   if (directory === undefined || stateDirectory === undefined) {
-    if (volume.Options?.['device'] !== undefined) return;
+    const device = volume.Options?.['device'];
+    // The engine would notice only at the start, when the old task has stopped.
+    if (device !== undefined && isStandingBy(task) && (await engine.lacks(device)))
+      throw refusal(goneDirectoryText(device));
+    if (device !== undefined) return;
     throw refusal("swarmd must run as root and see its engine's directory; or mount a named volume instead");
   }
   await using root = await OpenFolder.at(directory);
@@ -122,7 +127,7 @@ async function prepareFolder(name: string, mounts: readonly Mount[], preparation
     },
   };
   const { filling, filledMs } = folder.state;
-  const isDue = filledMs === undefined || partsOf(containerSpec(preparation.task), name, 'once').length > 0;
+  const isDue = filledMs === undefined || partsOf(containerSpec(task), name, 'once').length > 0;
   const mayBeNew =
     filling === undefined && !folder.isAdopted && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
   if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, preparation);

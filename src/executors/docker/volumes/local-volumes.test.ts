@@ -43,6 +43,7 @@ function begin(change: object = {}) {
   };
   const engine = {
     clock: new SimClock(),
+    lacks: async (path: string) => path === '/gone',
     log: SILENT_LOGGER,
     client: { open: async () => events },
     info: async () => ({ SecurityOptions: [] as string[] }),
@@ -207,6 +208,11 @@ describe('a stamp', () => {
   ])('comes with the bound directory only for a folder: %s the label', async (_, Labels, directory) => {
     const { volumes } = begin({ Labels, Options: { o: 'bind', device: '/srv/uploads' } });
     expect((await volumes.stamps.read('pg', NEVER)).directory).toBe(directory);
+  });
+
+  it('tells that the bound directory is gone', async () => {
+    const { volumes } = begin({ Labels: { [DIRECTORY_LABEL]: 'true' }, Options: { o: 'bind', device: '/gone' } });
+    expect((await volumes.stamps.read('pg', NEVER)).isDirectoryGone).toBe(true);
   });
 
   it('is kept whole, beside the files', async () => {

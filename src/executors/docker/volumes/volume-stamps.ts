@@ -56,7 +56,9 @@ export class EngineStamps implements VolumeStamps {
     const isLocal = Driver === 'local' && basename(Mountpoint) === '_data';
     const parent = isLocal ? await this.engine.localPath(dirname(Mountpoint)) : undefined;
     const directory = Labels?.[DIRECTORY_LABEL] === undefined ? undefined : Options?.['device'];
-    return { exists: true, directory, ...(parent !== undefined && { path: `${parent}/${FILE}` }) };
+    if (parent === undefined) return { exists: true, directory };
+    const isDirectoryGone = directory !== undefined && (await this.engine.lacks(directory));
+    return { exists: true, directory, ...(isDirectoryGone && { isDirectoryGone }), path: `${parent}/${FILE}` };
   }
 }
 

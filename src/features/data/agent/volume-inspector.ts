@@ -40,10 +40,18 @@ export class VolumeInspector {
     departure?: Stamp['departure'],
   ): Promise<VolumeSight> {
     const change = { movedTo, fingerprint, departure };
-    const { exists, stamp, directory = '' } = await this.#turns.run(() => this.#stamped(volume, change, signal));
+    const found = await this.#turns.run(() => this.#stamped(volume, change, signal));
+    const { exists, stamp, directory = '', isDirectoryGone = false } = found;
     const users = exists ? await this.stamps.usersOf(volume, signal) : [];
     const runningTasks = users.flatMap(({ name, isTask, isRunning }) => (isTask && isRunning ? name : []));
-    return create(VolumeSightSchema, { volume, exists, runningTasks, directory, ...(stamp && { stamp }) });
+    return create(VolumeSightSchema, {
+      volume,
+      exists,
+      runningTasks,
+      directory,
+      isDirectoryGone,
+      ...(stamp && { stamp }),
+    });
   }
 
   async #stamped(volume: string, change: StampChange, signal: AbortSignal): Promise<StampedVolume> {

@@ -2,6 +2,7 @@
 export { sharedNodeWarnings } from './assign.js';
 export { askForChanges } from './changed-files.js';
 export { dataFindings } from './findings.js';
+export { checkFoldersBeforeRestart } from './gone-folders.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
 export { checkUndoIsNewest, successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';

@@ -19,7 +19,7 @@ import { Code, invalid, LONG_STEP, Pace, SwarmError, type Component } from '../.
 import { checkSecretDriver, type ControlContext } from '../../../manager/control-api/index.js';
 import { bindService, type BoundService } from '../../../rpc/index.js';
 import { checkLossesNamed, lossIds } from '../../../specs/losses.js';
-import { by, runReconciler, type Store } from '../../../store/index.js';
+import { by, runReconciler, type ReadTransaction, type Store } from '../../../store/index.js';
 import { planVerb } from '../../stops/manager/requests.js';
 import type { Verb } from '../../stops/model/verbs.js';
 import { basisOf } from './basis.js';
@@ -112,17 +112,19 @@ export class DeploymentServer implements Component {
 
   /** Stops, starts or restarts services of a stack. */
   async #apply(verb: Verb, request: StackServicesRequest, signal: AbortSignal): Promise<StackServicesResponse> {
-    const { store, permitsOf, readBarrier } = this.#deps;
+    const { store, permitsOf, readBarrier, checkRestart } = this.#deps;
     await readBarrier(signal);
+    const permittedPlan = (tx: ReadTransaction) => {
+      const permits = permitsOf(tx, request.user, request.stack);
+      const plan = planVerb(tx, verb, request);
+      // Stopping, starting and restarting have no permission of their own: they need the right to remove the service.
+      for (const { id } of plan.services) permits?.removal(id);
+      return plan;
+    };
+    if (verb === 'restart') await checkRestart?.(store.view(permittedPlan).services, signal);
     const response = create(StackServicesResponseSchema);
     await store.batch((batch) => {
-      const { services, rolling, notes } = batch.update((tx) => {
-        const permits = permitsOf(tx, request.user, request.stack);
-        const plan = planVerb(tx, verb, request);
-        // Stopping, starting and restarting have no permission of their own: they need the right to remove the service.
-        for (const { id } of plan.services) permits?.removal(id);
-        return plan;
-      });
+      const { services, rolling, notes } = batch.update(permittedPlan);
       for (const service of services) {
         batch.update((tx) =>
           rolling.includes(service) ? replaceTasks(tx, this.#deps, service) : tx.update('service', service),

@@ -102,6 +102,8 @@ export interface NodeQuestions {
   ) => Promise<ReadonlyMap<string, boolean>>;
   /** What the rollback of a stack would lose there. */
   readonly lossesOnNodes?: (stack: string, toRevision: string, signal: AbortSignal) => Promise<readonly DataLoss[]>;
+  /** Throws if these services could not start again there. */
+  readonly checkRestart?: (services: readonly Service[], signal: AbortSignal) => Promise<void>;
 }
 
 /** The leader's code for automatic changes of services, with the parts that revisions and automatic rollbacks use. */
