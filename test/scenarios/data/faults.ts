@@ -1,6 +1,14 @@
 import assert from 'node:assert';
 
-import { dataRecord, dataRecords, putDataRecord } from '../../../src/features/data/model/index.js';
+import { create, StoreSnapshotSchema } from '../../../src/api/index.js';
+import { dataResource } from '../../../src/features/data/model/data-record.js';
+import {
+  dataRecord,
+  dataRecordIn,
+  dataRecords,
+  putDataRecord,
+  withUnconfirmedRecords,
+} from '../../../src/features/data/model/index.js';
 import type { SimExecutor } from '../../../src/sim/index.js';
 import { acceptLoss, MOVE_MOMENTS } from '../careless/command-moves.js';
 import { volumesOf } from '../careless/project.js';
@@ -93,7 +101,8 @@ async function wrongAssignment(user: CarelessUser): Promise<void> {
 
 async function restore(user: CarelessUser, stage: SimStage): Promise<void> {
   const { store } = stage.world;
-  const [backup, node, { stack }] = [store.view(dataRecords), otherNode(user), user.project];
+  const backup = create(StoreSnapshotSchema, { resources: store.view(dataRecords).map((one) => dataResource(one)) });
+  const [node, { stack }] = [otherNode(user), user.project];
   const scale = (count: number) =>
     user.succeed(`service scale --detach ${user.service}=${count} ${stack}_dump=${count}`);
   await user.succeed(`data move ${volumesOf(user.project).join(' ')} --to ${node} --replace --detach`);
@@ -102,7 +111,7 @@ async function restore(user: CarelessUser, stage: SimStage): Promise<void> {
   await stage.pass(10_000);
   await stage.changeLeader(() =>
     store.update((tx) => {
-      for (const record of backup) putDataRecord(tx, user.random, record);
+      for (const one of withUnconfirmedRecords(backup).resources) putDataRecord(tx, user.random, dataRecordIn(one));
     }),
   );
   await scale(1);

@@ -3,7 +3,9 @@ import { expect, it } from 'vitest';
 import { runData } from './scenario.js';
 
 const REPLAYED = process.env['SIM_SEED'];
-const SEEDS = REPLAYED === undefined ? [1, 2, 3, 4, 5, 6, 7, 8, 9] : [Number(REPLAYED)];
+/** The swarm is restored from before a move whose source has become a standby copy. */
+const RESTORED_SEED = 9_600_002;
+const SEEDS = REPLAYED === undefined ? [1, 2, 3, 4, 5, 6, 7, 8, 9, RESTORED_SEED] : [Number(REPLAYED)];
 
 it(`a careless user loses no data, and all runs after the corrections (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
   const happened = new Set<string>();

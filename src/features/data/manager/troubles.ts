@@ -30,6 +30,7 @@ import {
   rejoinedAs,
   rivalsOf,
   servicesOf,
+  silentNodes,
   spreadNodesOf,
   type VolumeUsers,
 } from '../model/index.js';
@@ -199,6 +200,8 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
       ),
     };
   }
+  // The nodes of a restored swarm are about to say where newer files are, and no task starts until then.
+  if (homeCopy(record)?.isUnconfirmed === true && silentNodes(tx).length === 0) return undefined;
   const isMissing = trouble === VolumeTrouble.MISSING;
   const folder = copiesOf(tx, volume).find(isLatestDirectory);
   const where = folder === undefined ? 'are not there any more' : `may still be in the folder ${folder.name}`;
@@ -208,7 +211,13 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
-      remedy(restoreRemedy(tx, volume, backupOf), olderCopiesRemedy(tx, [volume]), own, accept)),
+      remedy(
+        rivalsRemedy(tx, record),
+        restoreRemedy(tx, volume, backupOf),
+        olderCopiesRemedy(tx, [volume]),
+        own,
+        accept,
+      )),
   };
 }
 
@@ -222,12 +231,16 @@ function rivalTrouble(tx: ReadTransaction, record: DataRecord): Trouble | undefi
     code: 'data-outdated',
     what: `volume ${volume} on ${home} may be outdated, because tasks have also used a copy on ${listOf(hostnames)}`,
     why: 'the backup from which the swarm was restored does not know that copy; no task starts until you choose',
-    ...remedy(
-      ...hostnames.map((name) => remedy(`to continue with the files on ${name}:`, assignCommand(tx, volume, name))),
-      `to continue with those on ${home}:`,
-      assignCommand(tx, volume, home),
-    ),
+    ...remedy(rivalsRemedy(tx, record), `to continue with those on ${home}:`, assignCommand(tx, volume, home)),
   };
+}
+
+/** Offers the copies that tasks have used without the knowledge of a restored swarm. They may be the newest. */
+function rivalsRemedy(tx: ReadTransaction, record: DataRecord): Remedy {
+  const offers = rivalsOf(record, homeCopy(record)).map(({ hostname }) =>
+    remedy(`to continue with the files on ${hostname}:`, assignCommand(tx, record.volume, hostname)),
+  );
+  return remedy(...offers);
 }
 
 /**
