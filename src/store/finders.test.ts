@@ -226,3 +226,18 @@ it('a search for all objects returns the same list until something changes', asy
   await store.update((tx) => tx.remove('node', 'n2'));
   expect(ids()).toEqual(['n1']);
 });
+
+it('an index that throws fails its searches, and no write', async () => {
+  const store = new MemoryStore({}, { clock: fakeClock() });
+  const keys = ({ id }: { id: string }): string => {
+    if (id === 'odd') throw new TypeError('a bug');
+    return 'any';
+  };
+  const finder = by.key({ keys, same: () => false }, 'any');
+  const search = () => store.view((tx) => tx.find('node', finder)).map(({ id }) => id);
+  expect(search()).toEqual([]);
+  await store.update((tx) => ['odd', 'even'].forEach((id) => tx.create('node', sampleObject.node(id, id))));
+  expect(search).toThrow('a bug');
+  await store.update((tx) => tx.remove('node', 'odd'));
+  expect(search()).toEqual(['even']);
+});

@@ -72,11 +72,7 @@ export class Table<T extends StoredObject> {
     this.#note(object.id, old, object);
     this.#objects.set(object.id, object);
     if (old === undefined) this.#ids.add(object.id);
-    for (const { index, keys } of this.#followed) {
-      if (old !== undefined && index.same(old, object)) continue;
-      if (old !== undefined) removeKeys(keys, index.keys(old), old.id);
-      addKeys(keys, index.keys(object), object.id);
-    }
+    this.#reindex(old, object);
   }
 
   remove(id: string): void {
@@ -85,7 +81,7 @@ export class Table<T extends StoredObject> {
     this.#note(id, old, undefined);
     this.#objects.delete(id);
     this.#ids.remove(id);
-    for (const { index, keys } of this.#followed) removeKeys(keys, index.keys(old), id);
+    this.#reindex(old, undefined);
   }
 
   /** All objects in arbitrary order: cheaper than {@link find}. */
@@ -117,6 +113,20 @@ export class Table<T extends StoredObject> {
     const sum = this.#sums.get(measure) ?? [...this.values()].reduce((total, object) => total + measure(object), 0);
     this.#sums.set(measure, sum);
     return sum;
+  }
+
+  #reindex(old: T | undefined, object: T | undefined): void {
+    for (const followed of this.#followed) {
+      const { index, keys } = followed;
+      try {
+        if (old !== undefined && object !== undefined && index.same(old, object)) continue;
+        if (old !== undefined) removeKeys(keys, index.keys(old), old.id);
+        if (object !== undefined) addKeys(keys, index.keys(object), object.id);
+      } catch {
+        // A bug in a feature's index must not stop the log. The next search builds the index again, and gets the error.
+        this.#followed = this.#followed.filter((each) => each !== followed);
+      }
+    }
   }
 
   #note(id: string, old: T | undefined, object: T | undefined): void {
