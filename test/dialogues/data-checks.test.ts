@@ -187,6 +187,17 @@ describe('a swarm that is restored while no stamp tells of the newer copy', () =
     expect([runningOn(), findings()]).toEqual([['w2'], []]);
   });
 
+  it('offers no empty volume for a missing one while a node may have its files', async () => {
+    await restoreAfter('data assign pg --node w2 --yes');
+    await run('wipe w1 pg', 'service update db --force --detach', 'advance 1m');
+    const texts = [waiting().status?.err, ...findings().map(({ why, action }) => `${why}; ${action}`)];
+    expect(texts).toEqual([expect.stringContaining('bring back w2'), expect.stringContaining('w2 may have newer')]);
+    expect(texts.join()).not.toContain('data assign pg --node w1');
+    await run('return w2', 'advance 1m');
+    await followAdvice();
+    expect([runningOn(), findings()]).toEqual([['w2'], []]);
+  });
+
   it('moves nothing meanwhile, because the copy would count as the newest', async () => {
     await restoreAfter('data assign pg --node w2 --yes');
     expect(await dialogue.answer('data move pg --to w3')).toContain('w2 may have newer files');

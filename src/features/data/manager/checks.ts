@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   create,
   isOnNode,
-  shownNodeName,
   taskIdIn,
   VolumeChecks,
   VolumeCheckSchema,
@@ -13,7 +12,7 @@ import {
   type Task,
   type VolumeSight,
 } from '../../../api/index.js';
-import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
+import { argv, commandLine, refusal } from '../../../base/index.js';
 import { bindService, callingNode, type BoundService } from '../../../rpc/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
@@ -25,7 +24,6 @@ import {
   isMoving,
   mustHandOver,
   putDataRecord,
-  silentNodes,
   STAMP_ID_LENGTH_MAX,
   wasRemoved,
   withAccepted,
@@ -37,7 +35,7 @@ import { noteFiles } from './image-volumes.js';
 import { notePlainServers } from './plain-servers.js';
 import { RemoteVolume } from './remote-volume.js';
 import { claimDatabase } from './server-permits.js';
-import { troubleText } from './troubles.js';
+import { restoreDoubt, troubleText } from './troubles.js';
 
 /** The host name in a volume's stamp is checked, because it appears in commands that users paste into their shell. */
 const HOSTNAME = /^\w[\w.-]{0,252}$/;
@@ -174,12 +172,11 @@ async function noteRun(task: Task, sights: readonly VolumeSight[], { store, rand
 
 function unconfirmedText(tx: ReadTransaction, record: DataRecord): string | undefined {
   const { volume, nodeId } = record;
-  if (homeCopy(record)?.isUnconfirmed !== true) return undefined;
-  const silent = listOf(silentNodes(tx).map(shownNodeName));
-  const doubt = `the swarm was restored, and ${silent || 'a node'} may have newer files of volume ${volume}`;
-  if (silent === '') return `${doubt}: asking the nodes`;
+  const doubt = restoreDoubt(tx, record);
+  if (doubt === undefined) return undefined;
+  if (doubt.advice === undefined) return `${doubt.text}: asking the nodes`;
   const accept = commandLine(argv`swarmctl data assign ${volume} --node ${homeName(record, tx.get('node', nodeId))}`);
-  return `${doubt}: bring back or remove each node that is down, or continue with these files by ${accept}`;
+  return `${doubt.text}: ${doubt.advice.action}, or continue with these files by ${accept}`;
 }
 
 /**

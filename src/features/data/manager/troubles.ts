@@ -4,6 +4,7 @@ import {
   nameOf,
   nodeFindingId,
   nodeName,
+  shownNodeName,
   VolumeTrouble,
   type DataRecord,
   type Finding,
@@ -42,6 +43,11 @@ import { withCompanions } from './rules.js';
 import { failoverRemedy } from './standbys/findings.js';
 
 type Trouble = Pick<Finding, 'code' | 'what' | 'why' | keyof Remedy>;
+
+interface Doubt {
+  readonly text: string;
+  readonly advice: Remedy | undefined;
+}
 
 /**
  * Says why no task may start on the volume that the record's node has, and what the user can do. Undefined if tasks may
@@ -200,15 +206,19 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
       ),
     };
   }
-  // The nodes of a restored swarm are about to say where newer files are, and no task starts until then.
-  if (homeCopy(record)?.isUnconfirmed === true && silentNodes(tx).length === 0) return undefined;
   const isMissing = trouble === VolumeTrouble.MISSING;
+  const removal = {
+    code: isMissing ? 'data-missing' : 'data-made-anew',
+    what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
+  } as const;
+  const doubt = restoreDoubt(tx, record);
+  // Without a node to wait for, the others are about to say where the files are.
+  if (doubt !== undefined) return doubt.advice && { ...removal, why: doubt.text, ...doubt.advice };
   const folder = copiesOf(tx, volume).find(isLatestDirectory);
   const where = folder === undefined ? 'are not there any more' : `may still be in the folder ${folder.name}`;
   const own = isMissing ? 'to start with an empty volume:' : 'to continue with the files that it has now:';
   return {
-    code: isMissing ? 'data-missing' : 'data-made-anew',
-    what: `volume ${volume} was removed from ${home}${isMissing ? '' : ' and recreated'}`,
+    ...removal,
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
       remedy(
@@ -219,6 +229,14 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
         accept,
       )),
   };
+}
+
+/** Why a restored swarm does not trust the recorded volume yet. It has advice if it waits for nodes that are down. */
+export function restoreDoubt(tx: ReadTransaction, record: DataRecord): Doubt | undefined {
+  if (homeCopy(record)?.isUnconfirmed !== true) return undefined;
+  const silent = listOf(silentNodes(tx).map(shownNodeName));
+  const text = `the swarm was restored, and ${silent || 'a node'} may have newer files of volume ${record.volume}`;
+  return { text, advice: silent === '' ? undefined : remedy(`bring back ${silent}, or remove each node that is lost`) };
 }
 
 /** For a record from a backup of the swarm. Only the user knows which of the two copies is the newer one. */
