@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 
 import { containerOfSpec, nameOf, type Service } from '../../src/api/index.js';
+import { wantedBackups } from '../../src/features/backups/manager/default-rules.js';
 import { lastBackups } from '../../src/features/backups/model/index.js';
 import { dataFindings } from '../../src/features/data/manager/index.js';
 import { dataRecord, dataRecords, putDataRecord, VolumeUsers } from '../../src/features/data/model/index.js';
@@ -143,6 +144,34 @@ it('follows a server that is told its new path, and not one that looks into anot
   expect(await dialogue.answer('service update db --env PGDATA=/pg/new')).toContain('--lose pg@');
   await run('service update db --env PGDATA=/pg/new --lose PRINTED');
   expect(leftVolumes()).toEqual(['pg']);
+});
+
+describe('a server that is told to use another directory of its volume', () => {
+  const useDirectory = (name: string): string => `service update db --env PGDATA=/pg/${name}`;
+
+  beforeEach(() =>
+    run('service create --name db --image postgres:17 --volume pg:/pg --env PGDATA=/pg/old', 'advance 10s'),
+  );
+
+  it('is refused, with a remedy that speaks of the directory', async () => {
+    expect(await dialogue.answer(useDirectory('new'))).toMatch(/leave its directory as it is.*--lose pg@/s);
+  });
+
+  it.each(['newer', 'old'])('leaves what it has written there only with consent: %s', async (name) => {
+    await run(`${useDirectory('new')} --lose PRINTED`, 'advance 10s');
+    expect(await dialogue.answer(useDirectory(name))).toContain('--lose pg@');
+  });
+
+  it('goes back without consent if it has never run there', async () => {
+    await run('image postgres:17.1 unhealthy');
+    await dialogue.answer(`${useDirectory('new')} --image postgres:17.1 --detach --lose PRINTED`);
+    await run('advance 1m', `${useDirectory('old')} --image postgres:17`);
+  });
+
+  it('keeps its default backup', async () => {
+    await run(`${useDirectory('new')} --lose PRINTED`, 'advance 10s');
+    expect(dialogue.world.store.view(wantedBackups).map(({ record }) => record.volume)).toEqual(['pg']);
+  });
 });
 
 it('forgets only the left database of a volume that its service still needs', async () => {

@@ -16,6 +16,7 @@ import {
   databaseOf,
   dataRecords,
   isImageMount,
+  servedFiles,
   slotOfVolume,
   volumePattern,
   VolumeUsers,
@@ -54,7 +55,7 @@ interface Use {
 
 /** The volumes that get a default job if the swarm has a repository, sorted by name. */
 export function wantedBackups(tx: ReadTransaction): readonly WantedBackup[] {
-  const records = dataRecords(tx).filter(({ isLeft }) => !isLeft);
+  const records = dataRecords(tx);
   if (records.length === 0) return [];
   const services = tx.find('service', by.all());
   const users = new VolumeUsers(services);
@@ -71,6 +72,8 @@ export function wantedBackups(tx: ReadTransaction): readonly WantedBackup[] {
     const { volume } = record;
     const uses = covered.has(volume) ? [] : usesThatCount(record, users);
     const [first] = uses;
+    // A server may have left its earlier database for another directory of the same volume.
+    if (record.isLeft && !uses.some(({ service }) => servedFiles(service.spec)?.source === volume)) return [];
     if (first === undefined || uses.some((use) => isPreviewTask(use.service.spec?.task) || optsOut(use))) return [];
     const labelled = uses.find(({ mount }) => mount.volumeOptions?.labels[BACKUP_LABEL]);
     const schedule = labelled?.mount.volumeOptions?.labels[BACKUP_LABEL];

@@ -8,9 +8,12 @@ import { revisionsOf, serviceIn } from '../../../stacks/model/index.js';
  */
 export function hasNeverRun(tx: ReadTransaction, service: Service): boolean {
   const tasks = tx.find('task', by.service(service.id));
-  const hasServed = (task: Task): boolean => [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
   if (tasks.length === 0 || tasks.some(hasServed)) return false;
   return !revisionsOf(tx, stackOf(service.spec) ?? '').some(
     (revision) => revision.hasRun && serviceIn(revision, nameOf(service)) !== undefined,
   );
+}
+
+export function hasServed(task: Task): boolean {
+  return [TaskState.RUNNING, TaskState.SHUTDOWN].includes(taskState(task));
 }

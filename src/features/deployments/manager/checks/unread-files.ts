@@ -4,20 +4,25 @@ import {
   create,
   DataLossSchema,
   nameOf,
+  ServiceSpecSchema,
   type ContainerSpec,
   type Service,
+  type Task,
 } from '../../../../api/index.js';
 import { argv, commandLine, isWithin } from '../../../../base/index.js';
+import { by } from '../../../../store/index.js';
 import { chosenDirectory } from '../../../data/model/database-mounts.js';
-import { cleanPath, programOf, servedFiles } from '../../../data/model/index.js';
+import { cleanPath, dataRecord, lastServer, programOf, servedFiles } from '../../../data/model/index.js';
 import { problemWith, type Change, type Problem } from './change.js';
 import { successions } from './left-volumes.js';
-import { hasNeverRun } from './never-ran.js';
+import { hasNeverRun, hasServed } from './never-ran.js';
 
 const APPEND_ONLY = /--appendonly[\s"']+yes/i;
 
 /** A file of settings may have turned the append-only file on already. */
 const SETTINGS_FILE = /\.conf\b/;
+
+const KEEP_DIRECTORY = 'to keep them, leave its directory as it is';
 
 interface Cause {
   readonly text: string;
@@ -32,7 +37,8 @@ export function unreadFiles(change: Change): readonly Problem[] {
     if (files === undefined || before === undefined || after === undefined) return [];
     // Other checks find a mount that goes away.
     if (!after.mounts.some(({ source }) => cleanPath(source) === files.source)) return [];
-    const cause = directoryOutside(before, after) ?? newAppendOnlyFile(old, before, after);
+    const cause =
+      directoryOutside(before, after) ?? otherDirectory(change, old, next) ?? newAppendOnlyFile(old, before, after);
     if (cause === undefined || hasNeverRun(change.tx, old)) return [];
     const text = `${nameOf(next)} would start without the data in ${files.source}, because ${cause.text}`;
     return problemWith(nameOf(next), create(DataLossSchema, { ...cause, name: files.source, isUncertain: true, text }));
@@ -48,8 +54,21 @@ function directoryOutside(before: ContainerSpec, after: ContainerSpec): Cause | 
   if (path === undefined || outside(before) !== undefined) return undefined;
   return {
     text: `it is told to use ${path}, where nothing is mounted`,
-    remedy: 'to keep them, leave its directory as it is',
+    remedy: KEEP_DIRECTORY,
   };
+}
+
+/** A server may go back from a directory in which it has never run, as after a failed update. */
+function otherDirectory({ tx }: Change, old: Service, next: Service): Cause | undefined {
+  const [from, to] = [servedFiles(old.spec), servedFiles(next.spec)];
+  if (from === undefined || to?.source !== from.source || to.target !== from.target) return undefined;
+  if (to.directory === from.directory) return undefined;
+  const record = dataRecord(tx, from.source);
+  const isRecorded = record !== undefined && lastServer(record)?.serverDirectory === from.directory;
+  const usesIt = ({ spec }: Task): boolean =>
+    servedFiles(create(ServiceSpecSchema, { task: spec }))?.directory === from.directory;
+  if (!isRecorded && !tx.find('task', by.service(old.id)).filter(hasServed).some(usesIt)) return undefined;
+  return { text: `it would use its directory ${to.directory} instead of ${from.directory}`, remedy: KEEP_DIRECTORY };
 }
 
 /** With that file turned on, Redis ignores its snapshot at the start. A running server writes the file from its memory. */

@@ -13,19 +13,22 @@ import { unreadFiles } from './unread-files.js';
 /** Finds each copy of a volume, each database and each directory that a change leaves behind. */
 export function changedVolumes(change: Change): readonly Problem[] {
   const left = [...leftVolumes(change), ...leftDirectories(change)];
-  const databases = abandonedDatabases(change).filter(({ volume }) => !left.some(({ loss }) => loss?.name === volume));
-  const named = [...databases.flatMap((record) => abandonment(change, record)), ...left];
+  const unread = unreadFiles(change).filter(({ loss }) => !names(left, loss?.name));
+  const databases = abandonedDatabases(change).filter(({ volume }) => !names([...left, ...unread], volume));
+  const named = [...databases.flatMap((record) => abandonment(change, record)), ...left, ...unread];
   return [
     ...named,
-    ...[...movedMounts(change), ...unreadFiles(change)].filter(
-      (one) => !named.some(({ loss }) => loss?.name === one.loss?.name),
-    ),
+    ...movedMounts(change).filter(({ loss }) => !names(named, loss?.name)),
     ...unkeptDatabases(change),
     ...unusedKeptVolumes(change),
     ...volumesOfRemovedService(change),
     ...changedCopies(change),
     ...volumesOfRemovedSlots(change),
   ];
+}
+
+function names(problems: readonly Problem[], volume: string | undefined): boolean {
+  return problems.some(({ loss }) => loss?.name === volume);
 }
 
 /** Finds databases whose volume no service uses any more, as when the mount is removed or its path is mistyped. */
