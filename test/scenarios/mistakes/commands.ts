@@ -57,7 +57,12 @@ export class Commands {
     await this.#ask('updates', app, intent, () => changeService(this.swarm, app.name, change));
   }
 
-  async rollBack(app: App, expected: Intent): Promise<void> {
+  /** The user looks up where that leads, because an update that is repeated or unfinished keeps the previous spec. */
+  async rollBack(app: App): Promise<void> {
+    const { services } = await this.swarm.call((control) =>
+      control.listServices({ filters: { names: [app.name] } }, CALL),
+    );
+    const expected = versionOf(services[0]?.previousSpec?.task, () => '');
     await this.#ask('rolls back', app, expected, () => changeService(this.swarm, app.name, (spec) => spec, PREVIOUS));
   }
 

@@ -52,8 +52,8 @@ export interface Standing {
   deployments: readonly number[];
   /** When it rolled itself back, unless it has been updated since. */
   rolledBackMs: number | undefined;
-  /** Where a rollback by hand leads, unless the swarm has changed it since the user did. */
-  previous: Version | undefined;
+  /** Whether the user has updated it, and the swarm has not changed it since. */
+  isUsersUpdate: boolean;
   readonly runs: Run[];
   readonly skipped: SkippedTime[];
 }
@@ -131,10 +131,9 @@ export class Knowledge {
     const newest = this.newestDataOf(app);
     const known = this.services.get(app.name);
     const service = known ?? this.#add(app, stored);
-    const previous = known?.declared;
     this.changed(service, stored, known === undefined);
     service.wanted = { ...asked, data: isBadData(newest) ? stored.data : newest };
-    service.previous = previous;
+    service.isUsersUpdate = known !== undefined;
     if (app.isInStack) this.wentBackMs = undefined;
   }
 
@@ -160,7 +159,7 @@ export class Knowledge {
     if (!isSame(version, service.declared)) service.declaredMs = nowMs;
     service.declared = version;
     service.rolledBackMs = undefined;
-    service.previous = undefined;
+    service.isUsersUpdate = false;
     this.#changedMs.set(service.app.isInStack, nowMs);
   }
 
@@ -177,7 +176,7 @@ export class Knowledge {
       hasTriedData: false,
       deployments: [],
       rolledBackMs: undefined,
-      previous: undefined,
+      isUsersUpdate: false,
       runs: [],
       skipped: [],
     };

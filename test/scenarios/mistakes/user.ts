@@ -105,8 +105,8 @@ export class User {
   async #rollBack(): Promise<void> {
     const { known, dice } = this.deps;
     const service = dice.pick(known.stack.filter((each) => each.app.secret === undefined));
-    if (service.previous === undefined) return;
-    await this.#commands.rollBack(service.app, service.previous);
+    if (!service.isUsersUpdate) return;
+    await this.#commands.rollBack(service.app);
     service.isUsersRollback = true;
     // A rollback to an equal spec can create a new task too, and a finding waits for that task from its creation.
     if (!service.declared.fits) service.declaredMs = known.journal.nowMs;
