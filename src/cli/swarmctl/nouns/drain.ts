@@ -12,6 +12,7 @@ import { asStep } from '../as-step.js';
 import { forEach } from '../each.js';
 import { listOption, type Noun } from '../program.js';
 import { resolveNode } from '../../../features/resolve.js';
+import type { Advice } from '../render/report.js';
 import type { Session } from '../session.js';
 import { UsageError } from '../usage-error.js';
 import { drainWithData, notePreviews, type MoveDataFlags } from './drain-data.js';
@@ -87,10 +88,6 @@ async function follow(session: Session, given: string, givesUp: boolean): Promis
   const { id: nodeId } = await resolveNode(session, given);
   const label = `node ${given}`;
   const cancel = commandLine(argv`swarmctl node activate ${given}`);
-  const force = {
-    text: 'to stop the remaining tasks at once',
-    command: commandLine(argv`swarmctl node drain ${given} --now`),
-  };
   let isTold = false;
   await asStep(session, { label, done: 'all tasks have left', isMinor: true }, async (show) => {
     const last = await followDrain(session, { nodeId, givesUp }, async (progress) => {
@@ -99,15 +96,26 @@ async function follow(session: Session, given: string, givesUp: boolean): Promis
       await show(tasksText(state), { problem: reasonsOf(progress).join(', ') });
       if (!hasStalled || isTold) return;
       isTold = true;
-      await session.report.note(`${label}: the drain waits`, { text: 'to cancel it', command: cancel }, force);
+      const advice = [{ text: 'to cancel it', command: cancel }, ...shortcuts(given, state)];
+      await session.report.note(`${label}: the drain waits`, ...advice);
     });
     const { state } = last;
     if (state.kind === 'drained') return;
     if (state.kind === 'cancelled') throw new SwarmError(Code.ABORTED, `${label}: the drain was cancelled`);
-    session.report.explain({ standing: [`the drain continues; ${cancel} cancels it`], next: force });
+    session.report.explain({
+      standing: [`the drain continues; ${cancel} cancels it`],
+      next: shortcuts(given, state)[0],
+    });
     const text = [tasksText(state), ...reasonsOf(last)].join(', ');
     throw new SwarmError(Code.DEADLINE_EXCEEDED, `${label}: gave up waiting: ${text}`);
   });
+}
+
+/** A drain at once is refused if it would take the majority of a replicated group. */
+function shortcuts(given: string, state: DrainState): readonly Advice[] {
+  if ('waitsForMembers' in state && state.waitsForMembers) return [];
+  const command = commandLine(argv`swarmctl node drain ${given} --now`);
+  return [{ text: 'to stop the remaining tasks at once', command }];
 }
 
 function tasksText(state: Exclude<DrainState, { kind: 'drained' }>): string {

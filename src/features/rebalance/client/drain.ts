@@ -41,6 +41,7 @@ export type DrainState =
       readonly reasons: readonly string[];
       /** What the other tasks wait for. That is usual, and worth telling only once the drain has stalled. */
       readonly delays: readonly string[];
+      readonly waitsForMembers: boolean;
     };
 
 export interface DrainProgress {
@@ -109,6 +110,7 @@ async function drainStateOf(connection: Connection, nodeId: string): Promise<Dra
     beingReplaced: inProgress.length,
     reasons: [...members, ...waiting, ...errors],
     delays,
+    waitsForMembers: members.length > 0,
   };
 }
 
