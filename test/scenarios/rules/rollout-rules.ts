@@ -35,6 +35,8 @@ export class RolloutRules implements StoreWatcher {
   readonly #nodes = new Map<string, Node>();
   /** Slots that an update stopped and that do not run again yet, by service. */
   readonly #down = new Map<string, Set<string>>();
+  /** Tasks that were created for such a slot. An update rightly takes it first, even if it then comes up for a moment. */
+  readonly #madeWhileDown = new Set<string>();
   readonly #touchedJobs = new Set<string>();
   /** By volume. A move stops its tasks as a drain does, whatever an update is doing. */
   readonly #isMoving = new Map<string, boolean>();
@@ -78,6 +80,7 @@ export class RolloutRules implements StoreWatcher {
     const { object: task } = event;
     const old = this.#tasks.get(task.id);
     if (event.kind === 'create') this.#checkJobSlot(task);
+    if (event.kind === 'create' && this.#down.get(task.serviceId)?.has(slotOf(task))) this.#madeWhileDown.add(task.id);
     if (event.kind === 'remove') this.#tasks.delete(task.id);
     else this.#tasks.set(task);
     this.#touchedJobs.add(task.serviceId);
@@ -144,7 +147,7 @@ export class RolloutRules implements StoreWatcher {
     down.add(slot);
     this.seen.taken++;
     const parallelism = Number(config?.parallelism ?? 1n);
-    if (parallelism > 0 && down.size > parallelism) {
+    if (parallelism > 0 && down.size > parallelism && !others.some(({ id }) => this.#madeWhileDown.has(id))) {
       throw wrong(task, `is stopped by an update with parallelism ${parallelism}: down are ${[...down].join()}`);
     }
   }
