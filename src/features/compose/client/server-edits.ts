@@ -33,12 +33,11 @@ export async function checkServerEdits(
 ): Promise<void> {
   // Nobody else may change a service that has a bind mount.
   if (!deps.isAdmin) return;
-  const named = new Set<string>();
-  for (const replacement of replacementsOf(folders, sent, deployTarget)) {
-    const { onNode, source } = replacement;
-    const doubt = named.has(source) ? undefined : await doubtAbout(replacement, deps);
+  const bySource = Map.groupBy(replacementsOf(folders, sent, deployTarget), ({ source }) => source);
+  for (const [source, replacements] of bySource) {
+    const doubt = await doubtAbout(source, replacements, deps);
     if (doubt === undefined) continue;
-    named.add(source);
+    const { onNode } = doubt;
     const name = projectPath(source, deployTarget);
     remarks.lose(DataLoss_Kind.SETTING, {
       name,
@@ -68,16 +67,20 @@ function isBindAt(target: string, service: ProjectService | undefined): boolean 
 }
 
 /** Why the checkout's copy may lack something that a node has. Undefined if it cannot. */
-async function doubtAbout(replacement: Replacement, { connection, docker }: Deps) {
-  const { source } = replacement;
-  const nodes = await filesOnNodes(replacement, connection);
+async function doubtAbout(source: string, replacements: readonly Replacement[], { connection, docker }: Deps) {
+  const nodes: (NodeFileHashes & { readonly onNode: string })[] = [];
+  for (const replacement of replacements) {
+    for (const files of await filesOnNodes(replacement, connection))
+      nodes.push({ ...files, onNode: replacement.onNode });
+  }
+  if (nodes.length === 0) return undefined;
   const own = hashesOfFiles((isLeftOut) => docker.treeAt(source, isLeftOut));
   const known = new Set([...(own?.values() ?? []), ...(docker.versionsIn?.(source) ?? [])]);
-  for (const { hostname, fileHashes, problem } of nodes) {
-    if (problem !== '') return { hostname, text: `they cannot be compared (${problem})` };
+  for (const { hostname, onNode, fileHashes, problem } of nodes) {
+    if (problem !== '') return { hostname, onNode, text: `they cannot be compared (${problem})` };
     const others = Object.entries(fileHashes).flatMap(([path, hash]) => (known.has(hash) ? [] : path));
     const text = `${hostname} has other content in ${listOf(others.sort())}, which git does not know here either`;
-    if (others.length > 0) return { hostname, text };
+    if (others.length > 0) return { hostname, onNode, text };
   }
   return undefined;
 }
