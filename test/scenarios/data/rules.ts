@@ -94,10 +94,16 @@ export class DataRules {
   /** With all nodes up and no move in progress, each volume is whole. */
   atRest(): void {
     for (const node of NODES) {
-      for (const [volume, { files }] of this.world.host(node).executor.localVolumes.volumes) {
+      const { volumes } = this.world.host(node).executor.localVolumes;
+      const setAside = [...volumes].flatMap(([name, { files }]) => (isAsideName(name) ? [files] : []));
+      for (const [volume, { files }] of volumes) {
+        // A standby copy is set aside in the background, one file after the other.
+        const beginnings = isStandbyName(volume) ? [[], ...setAside] : [[]];
         const source = isStandbyName(volume) ? baseName({ name: volume }) : volume;
         // A task that was prepared and never started leaves an empty volume.
-        const isWhole = files.length === 0 || this.#states.get(source)?.has(files.join(' ')) === true;
+        const isWhole =
+          files.length === 0 ||
+          beginnings.some((first) => this.#states.get(source)?.has([...first, ...files].join(' ')));
         assert(isWhole || isAsideName(volume), `${volume} on ${node} is damaged: ${files.join(' ')}`);
         assert(!this.#deleted.has(source), `${volume} on ${node} is left over`);
       }

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { runMembers } from './scenario.js';
 
 const REPLAYED = process.env['SIM_SEED'];
-const SEEDS = REPLAYED === undefined ? [4, 5, 7, 8, 10, 14, 17, 23, 92, 109] : [Number(REPLAYED)];
+const SEEDS = REPLAYED === undefined ? [4, 5, 7, 8, 10, 14, 17, 23, 92, 109, 9_800_016] : [Number(REPLAYED)];
 
 it(`a replicated group survives a second fault (${SEEDS.map((seed) => `seed ${seed}`).join(', ')})`, async () => {
   const happened = new Set<string>();
