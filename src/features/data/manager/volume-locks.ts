@@ -19,14 +19,14 @@ export class VolumeLocks {
   lock(volumes: readonly string[]): Disposable {
     const taken = volumes.find((volume) => this.has(volume));
     if (taken !== undefined) throw beingLocked(taken);
+    using lock = new DisposableStack();
+    lock.defer(() => {
+      for (const volume of volumes) this.#locked.delete(volume);
+      this.released.notify();
+    });
     for (const volume of volumes) this.#locked.add(volume);
     for (const [work, own] of this.#working) this.#abortIfLocked(work, own);
-    return {
-      [Symbol.dispose]: () => {
-        for (const volume of volumes) this.#locked.delete(volume);
-        this.released.notify();
-      },
-    };
+    return lock.move();
   }
 
   /**
@@ -42,8 +42,8 @@ export class VolumeLocks {
 
   /** Until the result is disposed, aborts `work` if one of the volumes is locked. */
   yieldTo(volumes: readonly string[], work: LinkedController): Disposable {
-    this.#working.set(work, volumes);
     this.#abortIfLocked(work, volumes);
+    this.#working.set(work, volumes);
     return { [Symbol.dispose]: () => void this.#working.delete(work) };
   }
 

@@ -1,5 +1,5 @@
 import { imageOfSpec } from '../../../../api/index.js';
-import { errorText, isSwarmError } from '../../../../base/index.js';
+import { errorText, isBug, isSwarmError } from '../../../../base/index.js';
 import type { DataDeps } from '../deps.js';
 import { bringImages } from '../move-images.js';
 import { RemoteVolume } from '../remote-volume.js';
@@ -29,7 +29,7 @@ export class ImagesAhead {
       await bringImages(pairs, this.deps, signal);
       this.lack = '';
     } catch (error) {
-      if (signal.aborted || !isSwarmError(error)) throw error;
+      if (signal.aborted || !isSwarmError(error) || isBug(error)) throw error;
       this.lack = errorText(error);
     }
     this.#sentKey = key;

@@ -246,15 +246,14 @@ export class StandbyKeeper implements Component {
   }
 
   async #attend(unit: StandbyUnit, lifetime: LinkedController): Promise<void> {
-    {
-      using _ = this.locks.yieldTo(
-        unit.unit.volumes.map(({ name }) => name),
-        lifetime,
-      );
-      await unit.attend(lifetime.signal).catch((error: unknown) => {
-        if (!lifetime.signal.aborted) reportBug(this.deps.log, error);
-      });
-    }
+    const round = async (): Promise<void> => {
+      const volumes = unit.unit.volumes.map(({ name }) => name);
+      using _ = this.locks.yieldTo(volumes, lifetime);
+      await unit.attend(lifetime.signal);
+    };
+    await round().catch((error: unknown) => {
+      if (!lifetime.signal.aborted) reportBug(this.deps.log, error);
+    });
     lifetime[Symbol.dispose]();
     this.#running.delete(unit);
     this.#wakeUp.notify();

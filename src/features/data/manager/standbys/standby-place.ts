@@ -1,5 +1,5 @@
 import { nodeName, type Node, type StandbyReport } from '../../../../api/index.js';
-import { errorText, isSwarmError, MINUTE_MS, refusal } from '../../../../base/index.js';
+import { errorText, isBug, isSwarmError, MINUTE_MS, refusal } from '../../../../base/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import {
   dataRecord,
@@ -43,7 +43,7 @@ export class StandbyPlace {
         checkSpace(await new RemoteStandby(node.id, this.deps, signal).look([]), neededBytes, node);
         return node;
       } catch (error) {
-        if (signal.aborted || !isSwarmError(error)) throw error;
+        if (signal.aborted || !isSwarmError(error) || isBug(error)) throw error;
         refusals.push(errorText(error));
       }
     }

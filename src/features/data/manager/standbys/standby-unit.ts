@@ -16,6 +16,7 @@ import {
   MINUTE_MS,
   newId,
   refusal,
+  reportBug,
 } from '../../../../base/index.js';
 import type { ReadTransaction } from '../../../../store/index.js';
 import {
@@ -166,6 +167,7 @@ export class StandbyUnit {
       this.#failure = { count: 0, text: '' };
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
+      reportBug(log, error);
       this.#failure = { count: this.#failure.count + 1, text: errorText(error) };
       log.debug({ stack: this.unit.stack, error: errorText(error) }, 'cannot update a standby copy, will retry');
     }
