@@ -12,6 +12,7 @@ import { ApiError, StateFile, type LocalNode } from '../engine-api/index.js';
 import { DockerClient } from '../platform/index.js';
 import { addressesOf, freePort, savedAddresses, type Addresses } from './addresses.js';
 import { controlSocketOf } from './options.js';
+import { findsMajority } from './other-managers.js';
 import { Peer } from './peers/peer.js';
 import type { Seat } from './peers/seat.js';
 import { resumeNode } from './resume-node.js';
@@ -43,14 +44,17 @@ export async function enterSwarm(start: Start, signal: AbortSignal): Promise<voi
   await forced.noteSuccess();
 }
 
-async function enter(start: Start, directory: string, forceNewCluster: boolean, signal: AbortSignal): Promise<void> {
+async function enter(start: Start, directory: string, mayForce: boolean, signal: AbortSignal): Promise<void> {
   const { options, world, local, current, seat } = start;
   const file = new StateFile(directory, world.deps);
   const saved = await file.load();
   if (saved === undefined) await checkNewNode(start, signal);
   else await saveGivenAddresses(saved, file, start);
   const { unlockKey } = options;
-  const resumption = { forceNewCluster, ...(unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) }) };
+  const unlocking = unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) };
+  // Managers that still run would follow the forced one, and drop all that it has missed.
+  const forceNewCluster = mayForce && !(await findsMajority(directory, unlocking, world.deps, signal));
+  const resumption = { forceNewCluster, ...unlocking };
   if (seat !== undefined) {
     const create = () => startNewNode(start, seat.addresses, signal);
     const deps = { ...world.deps, local, current, create, ask: seat.ask };

@@ -176,6 +176,20 @@ describe('an embedded node', () => {
     expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
   });
 
+  it.each([
+    ['the others have gone on without it', false],
+    ['it completes a majority with one that has later changes', true],
+  ])('erases nothing with forceNewCluster if %s', async (_case, isThirdLost) => {
+    const stateDir = newDirectory();
+    await using first = await start();
+    await using third = await start({ join: first.invite('manager') });
+    await (await start({ stateDir, join: first.invite('manager') })).close();
+    await first.client.configs.create({ name: 'meanwhile', data: 'x' });
+    if (isThirdLost) await third.close();
+    await using again = await start({ stateDir, forceNewCluster: true });
+    expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
+  });
+
   it('stops the processes of an earlier run when it resumes with an executor of its caller', async () => {
     const stateDir = newDirectory();
     const first = await start({ stateDir, executor: 'process' });

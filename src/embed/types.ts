@@ -53,8 +53,9 @@ export interface NodeOptions {
   /** The key with which a manager of a locked swarm resumes: `SWMKEY-1-…`. */
   readonly unlockKey?: string | undefined;
   /**
-   * Resumes as the only manager, after the others were permanently lost. It erases nothing if it stays on, because
-   * only the first of several starts in a row acts on it. With other `peers`, all of them must answer with empty directories.
+   * Resumes as the only manager, after the others were permanently lost. It is ignored if enough of them run for a
+   * majority, and by all but the first of several starts in a row. With other `peers`, all of them must answer with
+   * empty directories.
    */
   readonly forceNewCluster?: boolean | undefined;
   /** Gets all that the node has to say. Without it, the node is silent. */

@@ -81,6 +81,22 @@ describe('peers', () => {
     expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
   }, 120_000);
 
+  it('erase nothing with forceNewCluster while the managers that the list leaves out are running', async () => {
+    const [a = '', b = '', c = ''] = await newPeers(3);
+    const peers = [a, b, c];
+    const stateDir = newDirectory();
+    const [first, second] = await Promise.all([
+      start({ peers, advertise: a, stateDir }),
+      start({ peers, advertise: b }),
+      start({ peers, advertise: c }),
+    ]);
+    await first.close();
+    await second.client.configs.create({ name: 'meanwhile', data: 'x' });
+
+    const again = await start({ peers: [a], stateDir, forceNewCluster: true });
+    expect(await again.client.configs.list()).toMatchObject([{ spec: { name: 'meanwhile' } }]);
+  }, 120_000);
+
   it('say that their secrets differ', async () => {
     const peers = await newPeers(2);
     const starts = [start({ peers }), start({ peers, secret: `${secret}!` })];
