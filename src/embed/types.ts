@@ -18,8 +18,8 @@ export interface NodeOptions {
    * host is an IP address or a DNS name. Each process takes the entry of its machine, and the first free one of several.
    *
    * The very first start waits for all peers, because a silent one may have the swarm already. Later a majority is
-   * enough. A peer with an empty `stateDir` replaces the manager that had its address. To add peers, start them with
-   * the longer list.
+   * enough. A peer with an empty `stateDir` replaces the manager that had its address. To add peers, give all the
+   * longer list.
    */
   readonly peers?: readonly string[] | undefined;
   /**
