@@ -47,7 +47,9 @@ export type EmptyStep =
 /** What an empty peer does next. */
 export function emptyStep(own: Greeting, answers: Answers): EmptyStep {
   const others = [...answers].filter(([address]) => address !== own.self);
-  const inviters = others.filter(([, answer]) => mayInvite(answer)).map(([address]) => address);
+  const inviters = others.flatMap(([address, answer]) =>
+    mayInvite(answer) && !wouldForget(answer, own) ? address : [],
+  );
   if (inviters.length > 0) return { kind: 'join', inviters };
   if (others.length > 0 && others.every(([, answer]) => isSwarmError(answer, Code.UNAUTHENTICATED))) {
     const who = listOf(others.map(([address]) => address));
@@ -66,6 +68,8 @@ function obstacleToCreating(own: Greeting, address: string, answer: Greeting | E
     return address === own.self ? undefined : { kind: 'wait', reason: `${address}: ${answer.message}` };
   const isRightProcess = address === own.self ? answer.stamp === own.stamp : answer.self === address;
   if (!isRightProcess) return { kind: 'wait', reason: `${address} leads to another process than the one that took it` };
+  if (answer.stage !== 'empty' && wouldForget(answer, own))
+    return { kind: 'wait', reason: `peers: ${address} has only ${listOf(answer.peers)}: restart it with this list` };
   if (answer.stage !== 'empty') return { kind: 'wait', reason: `${address} is entering a swarm` };
   if (answer.peers.join() === own.peers.join()) return undefined;
   return { kind: 'refuse', reason: `peers: ${address} has ${listOf(answer.peers)}: give all peers the same list` };
@@ -115,6 +119,11 @@ function greetingsOfOthers(own: Greeting, answers: Answers): readonly Greeting[]
   return [...answers].flatMap(([address, answer]) =>
     answer instanceof Error || address === own.self || answer.self !== address ? [] : answer,
   );
+}
+
+/** Whether a peer's short list lacks the newcomer. After the loss of its directory, it could create a second swarm. */
+function wouldForget(answer: Greeting | Error, newcomer: Greeting): boolean {
+  return !(answer instanceof Error) && answer.peers.length < SAFE_MANAGERS && !answer.peers.includes(newcomer.self);
 }
 
 function mayInvite(answer: Greeting | Error): boolean {

@@ -99,6 +99,20 @@ async function startWritten() {
   return { world, acknowledged, writeMore, machines: world.machines as [SimMachine, SimMachine, SimMachine] };
 }
 
+it('joins a single peer only once that has the longer list, because it would forget the others', async () => {
+  const world = new PeerWorld(1, 3);
+  const [first, ...others] = world.machines as [SimMachine, ...SimMachine[]];
+  world.areAlone = true;
+  world.start(first);
+  await world.cluster.until(() => world.startedIn.size === 1, MINUTE_MS, 'a swarm of one');
+  world.areAlone = false;
+  world.startAll();
+  await world.cluster.step(MINUTE_MS);
+  expect(others.map((machine) => world.processOn(machine)?.hasStarted)).toEqual([false, false]);
+  world.cluster.crash(first, 'process');
+  await untilWhole(world);
+});
+
 describe('forceNewCluster', () => {
   it('continues from the last directory, and erases nothing when it stays in the options of all', async () => {
     const { world, acknowledged, writeMore, machines } = await startWritten();
