@@ -34,7 +34,10 @@ import { resourceAllocatorService } from './resource-api/index.js';
 import { WatchServer, type WatchServerDeps } from './watch-api/index.js';
 
 export interface ServicesDeps extends FeatureDeps {
-  readonly group: RaftGroup & RaftReceiver & WatchServerDeps['log'] & Pick<RaftNode, 'nodeOf' | 'secondMember'>;
+  readonly group: RaftGroup &
+    RaftReceiver &
+    WatchServerDeps['log'] &
+    Pick<RaftNode, 'nodeOf' | 'secondMember' | 'stateBytes'>;
   readonly transport: PeerTransport;
   readonly network: RpcNetwork;
   readonly crypto: WebCrypto;
@@ -97,7 +100,8 @@ export function createServices(deps: ServicesDeps): ManagerServices {
   const logBroker = new LogBroker({}, { ...base, cron: { runOf, runsOf } });
   const isWanted = (id: string): boolean =>
     store.view((tx) => tx.get('node', id))?.spec?.desiredRole === NodeRole.MANAGER;
-  const membership = membershipService(group, { network, identity: security, clock, log, isWanted });
+  const stateBytes = (): number => group.stateBytes();
+  const membership = membershipService(group, { network, identity: security, clock, log, isWanted, stateBytes });
   const raft = raftServices(() => group, { clock, log, transport: deps.transport, nodeOf: (id) => group.nodeOf(id) });
   const allocator = new Allocator({ store, clock, log });
   const watch = new WatchServer({}, { store, log: group });

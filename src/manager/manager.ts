@@ -398,11 +398,12 @@ export class Manager implements Component {
   /** How a manager without a log starts: it bootstraps a Raft group or joins an existing one. */
   async #firstStart(transport: PeerTransport, signal: AbortSignal): Promise<RaftStart> {
     if (this.#options.newCluster !== undefined) return { kind: 'bootstrap' };
-    const { clock, log, network, security, managers } = this.#deps;
+    const { clock, disk, log, network, security, managers } = this.#deps;
     const addrs = managers();
     if (addrs.length === 0) throw noCluster();
+    const freeBytes = await disk.freeBytes(this.#options.stateDir);
     // If the answer to an earlier attempt was lost, this manager is a member already, and the others contact it.
-    const options = { addrs, furtherAddrs: () => transport.callers, selfAddr: this.#advertiseAddr() };
+    const options = { addrs, furtherAddrs: () => transport.callers, selfAddr: this.#advertiseAddr(), freeBytes };
     try {
       return { kind: 'join', ...(await joinGroup(options, { clock, log, network, identity: security }, signal)) };
     } catch (error) {

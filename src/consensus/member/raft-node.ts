@@ -288,6 +288,12 @@ export class RaftNode implements Proposer, RaftGroup, RaftReceiver, Component {
     return this.#state.kind === 'open' ? this.#state.member.machine.membership.members.get(id)?.nodeId : undefined;
   }
 
+  /** The size of the newest snapshot and the entries after it. */
+  stateBytes(): number {
+    const { member, segments } = this.#opened();
+    return member.snapshotter.bytes + segments.bytesBetween(member.snapshotter.index, segments.lastIndex);
+  }
+
   /** See {@link secondMember}. Undefined while the group has a leader, which knows more. */
   async secondMember(): Promise<RaftMember | undefined> {
     if (this.#state.kind !== 'open' || this.#state.member.core.view.leaderId !== NONE) return undefined;

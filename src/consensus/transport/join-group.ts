@@ -31,6 +31,9 @@ export const MEMBER_HEADER = 'raft-member';
 /** Header of a join call whose caller has no log. Stock managers send neither header, with or without a log. */
 export const NO_LOG_HEADER = 'raft-no-log';
 
+/** Header of a join call: the free space for the caller's log, in bytes. Stock managers neither send nor read it. */
+export const FREE_BYTES_HEADER = 'raft-free-bytes';
+
 export interface JoinGroupOptions {
   /** Addresses of managers, which are asked in turn. */
   readonly addrs: readonly string[];
@@ -44,6 +47,8 @@ export interface JoinGroupOptions {
    * The manager's member id, if it is a member already and still has its log. Joining then only updates its address.
    */
   readonly memberId?: bigint;
+  /** The free space on the disk of its log. */
+  readonly freeBytes?: bigint;
 }
 
 export interface JoinGroupDeps {
@@ -97,12 +102,13 @@ export async function joinGroup(
 
 async function askToJoin(
   addr: string,
-  { selfAddr, timeoutMs = JOIN_TIMEOUT_MS, memberId }: Omit<JoinGroupOptions, 'addrs' | 'furtherAddrs'>,
+  { selfAddr, timeoutMs = JOIN_TIMEOUT_MS, memberId, freeBytes }: Omit<JoinGroupOptions, 'addrs' | 'furtherAddrs'>,
   deps: JoinGroupDeps,
   signal: AbortSignal,
 ): Promise<JoinedGroup> {
   using channel = dialManager(deps, addr);
   const headers = new Map([memberId === undefined ? [NO_LOG_HEADER, 'true'] : [MEMBER_HEADER, memberId.toString()]]);
+  if (freeBytes !== undefined) headers.set(FREE_BYTES_HEADER, freeBytes.toString());
   const reply = await createClient(RaftMembership, channel).join({ addr: selfAddr }, { signal, timeoutMs, headers });
   if (reply.raftId === 0n) throw new SwarmError(Code.INTERNAL, `manager ${addr} answered without a member id`);
   return { raftId: reply.raftId, members: reply.members };

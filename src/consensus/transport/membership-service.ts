@@ -1,6 +1,7 @@
 import { RaftMembership, type RaftMember } from '../../api/index.js';
 import {
   Code,
+  humanSize,
   isUnspecifiedHost,
   joinHostPort,
   sleep,
@@ -23,7 +24,7 @@ import {
 } from '../../rpc/index.js';
 import { lostLeadership, RAFT_TEXTS, type GroupMember, type GroupStatus, type RaftGroup } from '../group/index.js';
 import { checkRaftHealth } from './health-check.js';
-import { MEMBER_HEADER, NO_LOG_HEADER } from './join-group.js';
+import { FREE_BYTES_HEADER, MEMBER_HEADER, NO_LOG_HEADER } from './join-group.js';
 import { memberRemoved } from './removed-member.js';
 
 /** Timeout of the health check of a joining manager, at its own address. Source: SwarmKit. */
@@ -35,6 +36,9 @@ const HEALTH_TIMEOUT_MS = 5_000;
  */
 const REFUSAL_DELAY_MS = 3_000;
 
+/** What a new member needs besides the group's state, in bytes: a segment with its zeros, and room for the next writes. */
+const SPARE_BYTES = 10 * 2 ** 20;
+
 export interface MembershipDeps {
   readonly network: RpcNetwork;
   readonly identity: TlsIdentitySource;
@@ -42,6 +46,8 @@ export interface MembershipDeps {
   readonly log: Logger;
   /** Whether the node should be a manager. */
   readonly isWanted: (nodeId: string) => boolean;
+  /** How much a new member must store to catch up. */
+  readonly stateBytes: () => number;
 }
 
 /** Adds managers to the group and removes them. Runs at the leader; the proxy forwards calls to it. */
@@ -72,6 +78,7 @@ export function membershipService(
       if (hasForgotten) await group.removeMember(present.raftId, signal);
       const known = hasForgotten ? undefined : present;
       if (known === undefined && !deps.isWanted(peer.nodeId)) await refuseDemoted(peer.nodeId, deps, signal);
+      if (known === undefined) checkRoom(context, deps.stateBytes());
       if (known === undefined) addedIn.set(peer.nodeId, term);
       const member =
         known?.addr === joinAddr ? known : await group.addMember({ nodeId: peer.nodeId, addr: joinAddr }, signal);
@@ -161,6 +168,15 @@ async function refuseDemoted(nodeId: string, { clock }: MembershipDeps, signal: 
   await sleep(clock, REFUSAL_DELAY_MS, signal);
   const text = `node ${nodeId} was demoted and cannot join the managers: promote it first, with docker node promote`;
   throw new SwarmError(Code.FAILED_PRECONDITION, text);
+}
+
+/** A member that cannot store the log counts towards the quorum all the same, and a single manager would lose that. */
+function checkRoom({ headers }: CallContext, stateBytes: number): void {
+  const neededBytes = stateBytes + SPARE_BYTES;
+  const freeBytes = Number(headers.get(FREE_BYTES_HEADER) ?? Infinity);
+  if (freeBytes >= neededBytes) return;
+  const text = `a new manager needs ${humanSize(BigInt(neededBytes))} for the swarm's state: free space on its disk`;
+  throw new SwarmError(Code.RESOURCE_EXHAUSTED, text);
 }
 
 /** Whether a joining member has lost entries of the log that it once had. */

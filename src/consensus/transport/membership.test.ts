@@ -58,7 +58,7 @@ beforeEach(async () => {
   const network = world.network.host(leader.host);
   const isWanted = (nodeId: string): boolean => !demoted.has(nodeId);
   const deps = { network, identity: simIdentity(leader.nodeId), clock: world.clock, log: SILENT_LOGGER, isWanted };
-  await leader.listen([membershipService(group, deps)]);
+  await leader.listen([membershipService(group, { ...deps, stateBytes: () => 0 })]);
 });
 
 /** The outcome of a promise, on virtual time. */

@@ -30,6 +30,33 @@ it('names the address at which the leader cannot reach a promoted node, until it
   expect((await findings()).map(({ code }) => code)).not.toContain('manager-cannot-join');
 });
 
+it.each([
+  ['is full', 0, 0],
+  ['is too small for the state', 12 * 2 ** 20, 40],
+])('keeps its quorum when it promotes a node whose disk %s', async (_, freeBytes, configs) => {
+  const { cluster, run, findings } = await swarm();
+  for (let n = 0; n < configs; n++) {
+    const spec = { annotations: { name: `large${n}` }, data: new Uint8Array(400_000) };
+    await cluster.wait(cluster.control().createConfig({ spec }, CALL));
+  }
+  const worker = cluster.addWorker();
+  await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
+  // The node can still replace its certificate.
+  worker.disk.capacityBytes = worker.disk.usedBytes + 8_192 + freeBytes;
+  await run(`node promote ${worker.nodeId}`);
+  await cluster.step(30_000);
+  expect(await run('node ls')).toMatchObject({ code: 0 });
+  expect(await findings()).toContainEqual(
+    expect.objectContaining({ code: 'manager-cannot-join', why: expect.stringContaining('free space on its disk') }),
+  );
+
+  worker.disk.capacityBytes = undefined;
+  await cluster.step(30_000);
+  const { managerStatus } = cluster.view((tx) => tx.get('node', worker.nodeId)) ?? {};
+  expect(managerStatus).toBeDefined();
+  expect((await findings()).map(({ code }) => code)).not.toContain('manager-cannot-join');
+});
+
 it('names the pull for which a service waits', async () => {
   const { cluster, service, after, findings } = await swarm();
   await service('create --name web --image hangs');

@@ -128,7 +128,7 @@ function joinFindings(node: Node): readonly Finding[] {
       what: `node ${subject} should be a manager, but cannot join the other managers`,
       why: shortenReported(failure),
       ...remedy(
-        'let the managers reach its advertised address, by default on TCP port 2377; it then joins by itself',
+        'it joins by itself once its disk has free space and the managers reach its advertised address, by default on TCP port 2377',
         'or keep it as a worker:',
         argv`swarmctl node demote ${node.id}`,
       ),
