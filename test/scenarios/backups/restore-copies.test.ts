@@ -242,11 +242,18 @@ describe('a swarm that is restored from before a move', () => {
     expect(swarm.found('shop_pg')).toContain('later');
   });
 
-  it('names the newer copy before a restore', async () => {
-    const { swarm, bringBack, plan } = await beginOutdated();
+  it.each([RESTORE, 'data restore --all --yes'])('refuses %s until tasks use the newer copy', async (command) => {
+    const { swarm, run, bringBack, refusal } = await beginOutdated();
     swarm.cluster.start(swarm.spare);
     await bringBack();
-    expect(await plan('data restore shop_pg')).toMatch(NEWER);
+    // As when the source of the move has become its standby copy.
+    if (command !== RESTORE) swarm.home.executor.localVolumes.volumes.delete('shop_pg');
+    expect(await refusal(command)).toMatch(NEWER);
+    await run('data assign shop_pg --node w3 --yes');
+    await swarm.cluster.step(30_000);
+    await run(RESTORE);
+    await run(UNDO);
+    expect(swarm.found('shop_pg')).toContain('newest');
   });
 });
 

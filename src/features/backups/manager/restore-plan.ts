@@ -20,7 +20,12 @@ import {
 } from '../../../api/index.js';
 import { Code, invalid, isSwarmError, newId, refusal, sleep, SwarmError } from '../../../base/index.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import { checkUndoIsNewest, sharedNodeWarnings, successorWarnings } from '../../data/manager/index.js';
+import {
+  checkNoSuccessor,
+  checkUndoIsNewest,
+  sharedNodeWarnings,
+  successorWarnings,
+} from '../../data/manager/index.js';
 import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
 import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn, undoCopy } from '../../data/model/index.js';
 import {
@@ -123,7 +128,8 @@ export class RestorePlanner {
     const switched = switches ? affected.map((restored) => placeOf(restored).volume) : [];
     const copies = await deps.replacer.copiesOf(switched, this.signal);
     const isUndo = request.mode === RestoreMode.UNDO;
-    for (const volume of isUndo ? switched : []) deps.store.view((tx) => checkUndoIsNewest(tx, volume, copies));
+    const checkNewest = isUndo ? checkUndoIsNewest : checkNoSuccessor;
+    for (const volume of switched) deps.store.view((tx) => checkNewest(tx, volume, copies));
     const dated = isUndo ? affected.map((restored) => withTimeOfReplacement(restored, copies)) : affected;
     const changing = switches ? dated.map((restored) => withStateOfHome(restored, copies)) : dated;
     this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));

@@ -4,7 +4,7 @@ export { askForChanges } from './changed-files.js';
 export { dataFindings } from './findings.js';
 export { checkFoldersBeforeRestart } from './gone-folders.js';
 export { supplyImage, type SupplyDeps } from './move-images.js';
-export { checkUndoIsNewest, successorWarnings } from './old-copy-rules.js';
+export { checkNoSuccessor, checkUndoIsNewest, successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
 export { followersOf, keepsStandbys } from './standbys/units.js';

@@ -90,6 +90,18 @@ export function successorWarnings(
 }
 
 /**
+ * Refuses a restore while a node that is up has newer files than the recorded copy. No undo would lead back to them,
+ * because the record does not know them.
+ */
+export function checkNoSuccessor(tx: ReadTransaction, volume: string, copies: readonly KnownCopy[]): void {
+  const successor = copies.find(
+    (copy) => copy.volume === volume && copy.isSeen && copy.predecessor?.role === CopyRole.CURRENT,
+  );
+  if (successor === undefined) return;
+  throw refusal(`a restore can only follow once tasks use the newest files. ${successorText(tx, successor)}`);
+}
+
+/**
  * Refuses an undo whose files are, or may be, older than others that the swarm has not known of since it was restored.
  * The user has asked for what the last restore has replaced, and has taken that for the newest files.
  */
