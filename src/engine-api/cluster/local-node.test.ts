@@ -760,11 +760,14 @@ describe('a restarted engine', () => {
     expect(world.nodes).toHaveLength(1);
   });
 
-  test('does not touch a state that it cannot read', async () => {
+  test('reports a state that it cannot read, and does not touch it', async () => {
     const world = new LocalNodeWorld({ disk: new SimDisk() });
     await saveState(world);
     await world.write('docker-state.json', '{"ListenAddr":');
-    await expect(world.node.resume(NEVER)).rejects.toMatchObject({ code: Code.DATA_LOSS });
+    await world.node.resume(NEVER);
+    expect(world.node.status()).toMatchObject({ state: 'error', error: expect.stringContaining('is damaged') });
+    await expect(world.init()).rejects.toThrow('is damaged');
+    expect(world.nodes).toEqual([]);
     expect(await world.disk.exists(`${STATE_DIR}/certificates/swarm-node.crt`)).toBe(true);
   });
 });

@@ -12,9 +12,11 @@ import {
 import {
   backOffMs,
   canceled,
+  Code,
   delayOnGrid,
   errorText,
   GRID_MS,
+  isSwarmError,
   LinkedController,
   NEVER,
   OneAtATime,
@@ -152,7 +154,7 @@ export class LocalNode {
   /** Restarts the node of a previous process. If it is not ready in time, it continues to start in the background. */
   resume(signal: AbortSignal, resumption: Resumption = {}): Promise<void> {
     return this.#control.run(async () => {
-      const stored = await this.#stateFile.load();
+      const stored = await this.#stateFile.load().catch((error: unknown) => this.#reportDamage(error));
       if (stored === undefined) return;
       const loaded = await this.#withWaitingChange(stored);
       const saved = { ...loaded, localAddr: loaded.localAddr || (await this.#presentAddress(loaded)) };
@@ -162,6 +164,18 @@ export class LocalNode {
         this.#deps.log.warn({ err: error }, 'swarm node is not ready yet');
       });
     });
+  }
+
+  /** The daemon must keep running, because the machine's `docker` command goes through it. */
+  #reportDamage(error: unknown): undefined {
+    if (!isSwarmError(error, Code.DATA_LOSS)) throw error;
+    const createNode = (): never => {
+      throw error;
+    };
+    const deps = { ...this.#deps, createNode, onChange: () => this.#changed() };
+    const { stateDir, controlSocket } = this.#options;
+    this.#runner = new NodeRunner({ stateDir, listenControlApi: controlSocket, listenRemoteApi: '' }, deps);
+    return undefined;
   }
 
   /** Restarts the node whenever `swarmd set-address` has asked for a change. Its tasks keep running. */

@@ -54,7 +54,7 @@ export class StateFile {
     } catch (error) {
       throw new SwarmError(
         Code.DATA_LOSS,
-        `${path} is damaged: restore it from a backup, or write {"ListenAddr":"0.0.0.0:2377"} into it, start swarmd, and run "swarmd set-address --advertise-addr ADDRESS"`,
+        `${path} is damaged: restore it from a backup, or write {"ListenAddr":"0.0.0.0:2377"} into it, restart swarmd, and run "swarmd set-address --advertise-addr ADDRESS"`,
         { cause: error },
       );
     }
