@@ -37,7 +37,7 @@ export class RemotesFile {
     } catch (error) {
       throw new SwarmError(
         Code.DATA_LOSS,
-        `${this.#path} is damaged: restore it, or remove it and start with the address of a manager`,
+        `${this.#path} is damaged: run "swarmd set-address --manager ADDRESS", or remove it and start with --join-addr`,
         { cause: error },
       );
     }
@@ -45,7 +45,11 @@ export class RemotesFile {
 
   /** Adds a manager for the next start. The others stay until a session names the current ones. */
   async add(addr: string): Promise<void> {
-    const others = (await this.load()).filter((peer) => peer.addr !== addr);
+    const known = await this.load().catch((error: unknown) => {
+      if (isSwarmError(error, Code.DATA_LOSS)) return [];
+      throw error;
+    });
+    const others = known.filter((peer) => peer.addr !== addr);
     await this.save([...others, create(PeerSchema, { addr })].map((peer) => ({ peer })));
   }
 

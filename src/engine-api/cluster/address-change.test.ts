@@ -29,6 +29,15 @@ test('the next start applies all changes that were made while the daemon was sto
   expect(await file.exists()).toBe(false);
 });
 
+test('the address of a manager replaces a damaged list of managers', async () => {
+  const world = new LocalNodeWorld();
+  await world.init();
+  await world.write('state.json', '');
+  const remotes = new RemotesFile(STATE_DIR, world);
+  await remotes.add('192.0.2.30:2377');
+  expect(await remotes.load()).toMatchObject([{ addr: '192.0.2.30:2377' }]);
+});
+
 test.each([
   ['that is still there is not lost', '192.0.2.10', ['192.0.2.20', '192.0.2.10'], undefined],
   ['behind NAT is not lost', '198.51.100.1', ['192.0.2.20'], undefined],
