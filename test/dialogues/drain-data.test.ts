@@ -148,6 +148,7 @@ it.each([
   [`${DRAIN} --to w1`, '--to: name another node'],
   ['node drain w1 w2 --move-data', 'one node at a time'],
   ['node drain w1 --plan', '--plan: only with --move-data'],
+  ['node drain w1 --yes', 'swarmctl node drain w1 --move-data'],
   ['node drain w1 --wait', 'swarmctl node drain w1 --move-data'],
 ])('refuses "%s"', async (command, reason) => {
   await run(service('a'), 'advance 5s');

@@ -55,7 +55,7 @@ export function addDrainCommand(noun: Noun, changeNode: ChangeNode): void {
         const { lines, remedies } = drainAdvice(volumes, await memberAdviceFor(session, volumes));
         if (lines.length > 0) await session.report.note(lines.map(oneLine).join('\n'), ...remedies);
       };
-      const misplaced = (['to', 'plan', 'yes'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);
+      const misplaced = (['to', 'plan'] as const).find((flag) => flags[flag] !== undefined && !flags.moveData);
       if (misplaced !== undefined) throw new UsageError(`--${misplaced}: only with --move-data`);
       if (flags.now === true) {
         if (flags.wait || flags.moveData || flags.timeout !== undefined)
