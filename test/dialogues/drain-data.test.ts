@@ -155,3 +155,14 @@ it.each([
   expect(await dialogue.answer(command)).toContain(reason);
   expect([runningOn(), hasDrained()]).toEqual([['w1'], false]);
 });
+
+it('advises commands with the id of a node whose hostname another one has too', async () => {
+  await run(service('a'), 'advance 5s', 'nodes w2');
+  await dialogue.world.store.update((tx) => {
+    for (const node of tx.find('node', by.all())) {
+      const description = node.description && { ...node.description, hostname: 'twin' };
+      tx.update('node', { ...node, description });
+    }
+  });
+  expect(await dialogue.answer('node drain w1')).toContain('swarmctl node drain w1 --move-data');
+});

@@ -1,4 +1,12 @@
-import { isOnNode, isRunnable, type Node, type Service, type ServiceSpec, type Task } from '../../../api/index.js';
+import {
+  isOnNode,
+  isRunnable,
+  nodeArgument,
+  type Node,
+  type Service,
+  type ServiceSpec,
+  type Task,
+} from '../../../api/index.js';
 import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import { DATA_KEEP_LABEL, isDrainingSafely } from '../../../specs/labels.js';
 import { memberWords, objectsIn, stopsInPlace } from '../../../specs/member-health.js';
@@ -67,7 +75,7 @@ export function checkSafeDrain(tx: ReadTransaction, old: Node, node: Node): void
   const recorded = tasks.flatMap((task) => dataOfTask(tx, task).map(({ volume }) => volume));
   const volumes = recorded.length > 0 ? recorded : tasks.flatMap((task) => copiesOfTask(tx, task));
   if (volumes.length === 0) return;
-  const name = node.description?.hostname ?? node.id;
+  const name = nodeArgument(node, tx.find('node', by.all()));
   const move =
     recorded.length === 0
       ? `each node has its own copy, which cannot be moved. If that is a cache, add the label ${DATA_KEEP_LABEL}=false`
