@@ -235,7 +235,9 @@ export class NetworkDaemon implements NetworkService {
     const endpoint = this.#endpoints.get(endpointId);
     const plan = this.#reconciler.spec.networks[endpoint?.networkId ?? '']?.plan;
     if (endpoint === undefined || plan === undefined) {
-      throw refusal('the swarm has not attached this container to its network on this node: is swarmd running?');
+      throw refusal(
+        'the swarm has not attached this container to its network: the swarm replaces a task that has stopped, and other containers need swarmd to run',
+      );
     }
     const { cable: veth, address } = endpoint;
     using joining = new LinkedController(this.#life.signal);
