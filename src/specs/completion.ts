@@ -8,6 +8,7 @@ import {
   type Task,
 } from '../api/index.js';
 import { RESTART_LABEL } from './labels.js';
+import { declaredGroupOf } from './members.js';
 
 /** The value of {@link RESTART_LABEL} for a service that runs once if it ends by itself with 0. */
 export const UNLESS_COMPLETED = 'unless-completed';
@@ -16,8 +17,9 @@ export function checkRestartLabel(value: string): void {
   if (value !== UNLESS_COMPLETED) throw wrongLabel(RESTART_LABEL, value, 'has only one value', UNLESS_COMPLETED);
 }
 
+/** A member never runs once, although it may have the label: Compose's default adds that. */
 export function mayRunOnce({ spec }: Service): boolean {
-  return spec?.annotations?.labels[RESTART_LABEL] === UNLESS_COMPLETED;
+  return spec?.annotations?.labels[RESTART_LABEL] === UNLESS_COMPLETED && declaredGroupOf({ spec }) === undefined;
 }
 
 /** Whether the task has ended with 0, and its service wants no other one in its place. */

@@ -51,6 +51,11 @@ it('counts as complete when a node on which it has run is drained', async () => 
   expect(await dialogue.answer('node activate w1')).not.toContain('seed');
 });
 
+it('is restarted if it is a member, because its group needs it', async () => {
+  await run(`${SEED} --label com.swarmkit.member-of=db`, 'advance 1m', 'finish seed.1');
+  expect(await dialogue.answer('advance 10s')).toContain('seed.1#2  running');
+});
+
 it('is restarted if its agent cannot tell why it ended', async () => {
   for (const name of ['w1', 'w2']) {
     const { executor } = dialogue.world.host(name);
