@@ -136,6 +136,15 @@ describe('a group of three', () => {
     await swarm.succeed(`${deployment(swarm, '1', { db1: 0, db2: 0, db3: 0 })} --yes --lose none`);
   });
 
+  it('keeps its majority through scaling down, but may shrink member by member', async () => {
+    const swarm = await new ComposeSwarm().start(['m1', 'w2', 'w3']);
+    await swarm.succeed(`${deployment(swarm, '1', { db: 3 })} --yes`);
+    for (const command of ['service scale shop_db=1', deployment(swarm, '1', { db: 1 })])
+      expect((await swarm.run(`${command} --yes --lose none`)).text).toContain('--lose db.majority@');
+    await swarm.succeed('service scale shop_db=2 --yes --lose none');
+    await swarm.succeed('service scale shop_db=0 --yes --lose none');
+  });
+
   it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);

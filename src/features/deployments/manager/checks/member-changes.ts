@@ -19,7 +19,7 @@ import { membersWith, type SwarmObjects } from '../../../../specs/member-health.
 import { isRunning } from '../../../../specs/member-rule.js';
 import { sameVersion } from '../../../../specs/member-versions.js';
 import { failureOn } from '../../../../specs/member-waits.js';
-import { fellowMembers, isScaledToZero, memberKeyOf, memberOf } from '../../../../specs/members.js';
+import { fellowMembers, isScaledToZero, memberCount, memberKeyOf, memberOf } from '../../../../specs/members.js';
 import { by } from '../../../../store/index.js';
 import { problemWith, writtenServices, type Change, type Problem } from './change.js';
 
@@ -59,10 +59,13 @@ export function cutOffMembers(change: Change): readonly Problem[] {
 export function removedMembers(change: Change): readonly Problem[] {
   const remaining = new Map(change.after.map((service) => [service.id, service]));
   const leaving = change.before.filter((service) => takesTasksFromGroup(service, remaining.get(service.id)));
-  const isGone = (service: Service | undefined): boolean => service === undefined || isScaledToZero(service);
-  const stopped = change.before.filter((service) => !isGone(service) && isGone(remaining.get(service.id)));
-  const majorities = lostMajorities(stopped, swarmBefore(change)).filter(
-    ({ service }) => !fellowMembers(service, change.after).every(isGone),
+  const keptOf = ({ id }: Service): number => {
+    const next = remaining.get(id);
+    return next === undefined || isScaledToZero(next) ? 0 : memberCount(next);
+  };
+  const shrunk = leaving.filter((service) => !isScaledToZero(service) && keptOf(service) < memberCount(service));
+  const majorities = lostMajorities(shrunk, swarmBefore(change), keptOf).filter(({ service }) =>
+    [service, ...fellowMembers(service, change.after)].some((one) => keptOf(one) > 0),
   );
   return [
     ...leaving.flatMap((service) => forgottenFailure(change, service)),
@@ -93,19 +96,26 @@ function forgottenFailure(change: Change, leaving: Service): readonly Problem[] 
   return [{ service: nameOf(leaving), text, isCertain: true }];
 }
 
-/** The groups that would be left without a healthy majority of their present members, each with one of its services. */
+/**
+ * The groups that would be left without a healthy majority of their present members, each with one of its services.
+ * @param keptOf how many replicas stay of a service that shrinks. They are those with the lowest slots.
+ */
 export function lostMajorities(
-  removed: readonly Service[],
+  shrunk: readonly Service[],
   swarm: SwarmObjects,
+  keptOf: (service: Service) => number = () => 0,
 ): readonly { readonly service: Service; readonly loss: DataLoss }[] {
   const groups = Map.groupBy(
-    removed.filter((service) => memberOf(service) !== undefined),
+    shrunk.filter((service) => memberOf(service) !== undefined),
     memberKeyOf,
   );
   return [...groups.values()].flatMap(([first]) => {
     if (first === undefined) return [];
     const members = membersWith(first, swarm);
-    const staying = members.filter(({ service }) => !removed.some(({ id }) => id === service.id));
+    const staying = members.filter(({ service, slot }) => {
+      const lower = members.filter((other) => other.service.id === service.id && other.slot < slot);
+      return !shrunk.some(({ id }) => id === service.id) || lower.length < keptOf(service);
+    });
     const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
     if (stopping.length === 0 || staying.filter(isRunning).length > members.length / 2) return [];
     const group = memberOf(first) ?? '';
