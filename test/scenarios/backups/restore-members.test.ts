@@ -70,6 +70,27 @@ it('lets a majority of the members refill a lost one', async () => {
   expect([swarm.found('ha_db1'), swarm.found('ha_etcd1')]).toEqual([[], []]);
 });
 
+it('sets aside the outdated files that a lost member has left on its next node', async () => {
+  const swarm = await withGroups();
+  const { home } = swarm;
+  const added = await addWorker(swarm);
+  await swarm.succeed(`node update ${added.name} --label-add db=1`);
+  home.executor.localVolumes.volumes.get('ha_etcd1')?.files.push('outdated');
+  await swarm.succeed(`data move ha_etcd1 --to ${added.name} --yes`);
+  await swarm.lose(added);
+
+  const { err } = await swarm.succeed('data restore --stack ha --yes');
+  expect(swarm.found('ha_etcd1')).toEqual([]);
+  expect(err).toContain(`ha_etcd1 starts empty on ${home.name}`);
+  const [, aside = ''] = /will be set aside as (\S+)/.exec(err) ?? [];
+  expect(swarm.files(aside, home)).toContain('outdated');
+
+  swarm.cluster.start(added);
+  await swarm.cluster.step(30_000);
+  await swarm.succeed('data restore ha_etcd1 --undo --yes');
+  expect(swarm.machineOf('ha_etcd1')).toBe(added);
+});
+
 it('does not count on members of another program to refill a lost one', async () => {
   const swarm = await withGroups('postgres:17');
   await swarm.lose(swarm.home);

@@ -87,7 +87,8 @@ export function losesData({ lack, refill }: RestoredVolume): boolean {
 }
 
 function withoutSnapshot(one: RestoredVolume): string {
-  const { nodeName, hasFiles, lack, refill } = one;
+  const { nodeName, lack, refill } = one;
+  const hasFiles = one.hasFiles && one.place?.incoming === '';
   const kept = `continues with the files that ${nodeName} has under that name`;
   if (refill === RestoredVolume_Refill.GROUP) return `${hasFiles ? kept : `starts empty on ${nodeName}`}: ${lack}`;
   if (!losesData(one)) {

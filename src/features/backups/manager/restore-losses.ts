@@ -22,7 +22,7 @@ import {
   withLastUse,
   type LossAdvice,
 } from '../../data/model/index.js';
-import { placeOf } from './restore-records.js';
+import { isLeftToGroup, placeOf } from './restore-records.js';
 
 /** The time of the snapshot or the standby copy that the volume gets. Undefined if it gets neither. */
 function backupMsOf({ snapshot, standbyAt }: RestoredVolume): number | undefined {
@@ -94,7 +94,7 @@ function besideBackup(copy: DataCopy, restored: RestoredVolume): DataCopy {
 /** If a volume's current files are out of reach, the source of its last move may have more of them than its backup. */
 export function newerCopyWarnings(restored: RestoredVolume, copies: readonly DataCopy[]): readonly string[] {
   const { volume, nodeId } = placeOf(restored);
-  if (currentCopies(volume, copies).some(({ isSeen }) => isSeen)) return [];
+  if (isLeftToGroup(restored) || currentCopies(volume, copies).some(({ isSeen }) => isSeen)) return [];
   const leftMs = (copy: DataCopy): number => msFromTimestamp(copy.departure?.at);
   const [newest] = copies
     .filter(({ name, isSeen }) => name === volume && isSeen)

@@ -27,7 +27,15 @@ import {
   successorWarnings,
 } from '../../data/manager/index.js';
 import { isRefilledByGroup, lossesOfFellows } from '../../data/model/fellow-volumes.js';
-import { dataRecord, dataRecords, isVolumeName, nodeTrouble, storageIn, undoCopy } from '../../data/model/index.js';
+import {
+  dataRecord,
+  dataRecords,
+  isVolumeName,
+  nodeTrouble,
+  scratchName,
+  storageIn,
+  undoCopy,
+} from '../../data/model/index.js';
 import {
   BACKUP_LOAD_LABEL,
   chooseSnapshot,
@@ -52,7 +60,7 @@ import {
 } from './restore-members.js';
 import { passwordWarnings } from './restore-passwords.js';
 import { placeApart, placeReplacements, placeReturns, volumesOfStack, type Planning } from './restore-places.js';
-import { checkAlone, placeOf } from './restore-records.js';
+import { checkAlone, isLeftToGroup, placeOf } from './restore-records.js';
 import { planSettings, refillOf } from './restore-settings.js';
 import {
   backedUpVolume,
@@ -131,7 +139,9 @@ export class RestorePlanner {
     const checkNewest = isUndo ? checkUndoIsNewest : checkNoSuccessor;
     for (const volume of switched) deps.store.view((tx) => checkNewest(tx, volume, copies));
     const dated = isUndo ? affected.map((restored) => withTimeOfReplacement(restored, copies)) : affected;
-    const changing = switches ? dated.map((restored) => withStateOfHome(restored, copies)) : dated;
+    const changing = switches
+      ? dated.map((restored) => withoutOutdatedFiles(withStateOfHome(restored, copies), this.#plan.id))
+      : dated;
     this.#plan.notices.push(...this.#passwordWarnings(changing).map(warningNotice));
     if (request.mode === RestoreMode.REPLACE) {
       this.#plan.notices.push(...deps.store.view((tx) => partialGroupWarnings(tx, changing)));
@@ -408,7 +418,7 @@ export class RestorePlanner {
         );
       }
     }
-    const mayGetSentFiles = restored.lack !== '' && restored.refill !== RestoredVolume_Refill.GROUP;
+    const mayGetSentFiles = restored.lack !== '' && !isLeftToGroup(restored);
     const refill = mayGetSentFiles ? this.deps.store.view((tx) => refillOf(tx, volume)) : restored.refill;
     return { ...restored, hasFiles: exists, refill };
   }
@@ -421,6 +431,17 @@ const PLACERS = {
   [RestoreMode.TEST]: placeApart,
   [RestoreMode.UNDO]: placeReturns,
 };
+
+/**
+ * Has the files set aside that a member would find on its new node. With them it would claim its old place in the
+ * group, although it has forgotten its later writes and votes. etcd then crashes at every start.
+ */
+function withoutOutdatedFiles(restored: RestoredVolume, restoreId: string): RestoredVolume {
+  const place = placeOf(restored);
+  const isOutdated = restored.hasFiles && place.nodeId !== place.homeId && !place.isHomeRejoined;
+  if (!isLeftToGroup(restored) || !isOutdated) return restored;
+  return { ...restored, place: { ...place, incoming: scratchName(place.volume, restoreId) } };
+}
 
 /** Whether the services get other files, as opposed to a copy or a test. */
 function isSwitch({ mode }: RestoreRequest): boolean {

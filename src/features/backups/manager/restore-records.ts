@@ -3,6 +3,7 @@ import {
   create,
   ReplacementSchema,
   Restore_State,
+  RestoredVolume_Refill,
   RestoreMode,
   RestoreSchema,
   type Notice,
@@ -68,6 +69,11 @@ export function settingsFor(
 /** Maps the name of each volume to that of the scratch volume that is filled for it. */
 export function incomingOf(some: readonly RestoredVolume[]): ReadonlyMap<string, string> {
   return new Map(some.map(placeOf).map(({ volume, incoming }) => [volume, incoming]));
+}
+
+/** Whether the other members of its group refill the volume. No job fills its incoming volume, which never exists. */
+export function isLeftToGroup({ refill }: RestoredVolume): boolean {
+  return refill === RestoredVolume_Refill.GROUP;
 }
 
 /** Refuses a plan that would write to a volume to which a restore in progress writes. */

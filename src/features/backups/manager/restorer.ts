@@ -38,6 +38,7 @@ import { checkGroups } from './restore-members.js';
 import {
   filledBy,
   incomingOf,
+  isLeftToGroup,
   isUnderWay,
   modeOf,
   placeOf,
@@ -285,7 +286,7 @@ export class Restorer implements Component {
   }
 
   async #checkIncoming({ volumes }: Restore, signal: AbortSignal): Promise<void> {
-    for (const { nodeId, incoming } of volumes.map(placeOf)) {
+    for (const { nodeId, incoming } of volumes.filter((one) => !isLeftToGroup(one)).map(placeOf)) {
       const source = this.deps.replacer.on(nodeId, incoming, signal);
       if (incoming === '' || (await source.ask({ case: 'inspect', value: true })).exists) continue;
       throw finalRefusal(`volume ${incoming} was removed from ${source.nodeName}`);
@@ -394,8 +395,10 @@ function withChange(restore: Restore, which: RestoredVolume, change: Partial<Res
   return { volumes: restore.volumes.map(apply), settings: restore.settings.map(apply) };
 }
 
-function originOf(restore: Restore, { snapshot }: RestoredVolume): Arrival['origin'] {
+function originOf(restore: Restore, restored: RestoredVolume): Arrival['origin'] {
+  const { snapshot } = restored;
   if (modeOf(restore) === RestoreMode.UNDO) return 'undo';
+  if (isLeftToGroup(restored) && placeOf(restored).incoming !== '') return 'group';
   return snapshot === undefined || snapshot.kind === 'files' ? 'files' : 'dump';
 }
 

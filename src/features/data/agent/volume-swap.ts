@@ -13,7 +13,7 @@ import {
 
 /**
  * Gives the volume `name` the files of the volume `incoming`, and keeps its previous files in the volume `aside`.
- * Returns whether there were files to keep.
+ * Without `incoming`, the volume becomes empty. Returns whether there were files to keep.
  *
  * Before each step, the name of that step is written into the volume's stamp, the file that identifies the volume on
  * this node. So after a crash, another call continues at that step. The changed stamp also keeps the leader from
@@ -27,7 +27,8 @@ export async function swapFiles(
 ): Promise<boolean> {
   const isOfRestore = (other: string): boolean => isVolumeName(other) && (isScratchName(other) || isAsideName(other));
   const isFailover = isVolumeName(incoming) && isStandbyName(incoming);
-  if (!(isOfRestore(incoming) || isFailover) || !isOfRestore(aside)) {
+  const sources = incoming === '' ? [] : [incoming];
+  if (!(sources.every(isOfRestore) || isFailover) || !isOfRestore(aside)) {
     throw invalid('swap: must name volumes of a restore');
   }
   const create = (volume: string, own: VolumeSwap['labels']) =>
@@ -39,7 +40,7 @@ export async function swapFiles(
   const arrive = async (): Promise<void> => {
     // A standby that has lost some of its files must not count as an instant.
     if (isFailover) await volumes.standbys?.note(incoming, undefined, signal);
-    await volumes.transfer(incoming, name, signal);
+    if (incoming !== '') await volumes.transfer(incoming, name, signal);
   };
   const steps: readonly (readonly [stampId: string, work: () => Promise<unknown>])[] = [
     [`${id}.leaving`, putAside],
@@ -47,12 +48,12 @@ export async function swapFiles(
     [`${id}.arriving`, arrive],
     // Only an old copy or a standby is removed here. The temporary volume of a restore is removed later, because the
     // container of the job that has filled it may still exist, and no task should wait for that.
-    [id, async () => !isScratchName(incoming) && removeWithTasks(incoming, volumes, signal)],
+    [id, async () => (isAsideName(incoming) || isFailover) && removeWithTasks(incoming, volumes, signal)],
   ];
   const { stamp } = await volumes.stamps.read(name, signal);
   if (stamp?.id !== id) {
-    await checkUnused([name, incoming, ...(await boundAlike(name, volumes, signal))], volumes, signal);
-    if ((await volumes.inspect(incoming, signal)) === undefined) {
+    await checkUnused([name, ...sources, ...(await boundAlike(name, volumes, signal))], volumes, signal);
+    if (incoming !== '' && (await volumes.inspect(incoming, signal)) === undefined) {
       throw new SwarmError(Code.NOT_FOUND, `volume ${incoming} was removed`);
     }
     if (isFailover && stamp?.id !== `${id}.arriving`) await checkIsInstant(incoming, volumes, signal);

@@ -77,9 +77,10 @@ const NO_ANSWER = {
 export interface Arrival extends Replacement {
   /**
    * With `files`, they come straight from a backup. With `dump`, a dump was loaded through the database's current
-   * mount. With `undo`, they are the files that the last restore has replaced.
+   * mount. With `undo`, they are the files that the last restore has replaced. With `group`, the volume starts
+   * empty, and the other members refill it.
    */
-  readonly origin: 'files' | 'dump' | 'undo';
+  readonly origin: 'files' | 'dump' | 'undo' | 'group';
   /** When the backup was taken. Undefined if the volume gets none. */
   readonly backupMs?: number | undefined;
 }
@@ -304,9 +305,11 @@ export class Replacer {
     if (why !== undefined) throw finalRefusal(`volume ${volume} is a folder of its node: ${why}`);
   }
 
-  async #swap(id: string, { volume, nodeId, incoming, aside }: Replacement, signal: AbortSignal): Promise<SwapResult> {
+  async #swap(id: string, arrival: Arrival, signal: AbortSignal): Promise<SwapResult> {
+    const { volume, nodeId, incoming, aside, origin } = arrival;
     const target = this.on(nodeId, volume, signal);
-    const value = { id, incoming, aside, labels: this.deps.store.view((tx) => declaredLabels(tx, volume)) };
+    const labels = this.deps.store.view((tx) => declaredLabels(tx, volume));
+    const value = { id, incoming: origin === 'group' ? '' : incoming, aside, labels };
     const hasAside = incoming !== '' && (await target.ask({ case: 'swap', value })).exists;
     return { hasAside, sight: await target.stampIfAble('') };
   }
@@ -364,7 +367,7 @@ function replaced(
   const earlier = record.undo?.server;
   // Files from a backup leave the record's `uses` unchanged. After a dump they are computed from scratch, and after an
   // undo from the database server's mount before the last restore.
-  const uses = { files: undefined, dump: [], undo: earlier && [earlier] }[origin];
+  const uses = { files: undefined, group: undefined, dump: [], undo: earlier && [earlier] }[origin];
   return uses === undefined ? checked : withUses(tx, { ...checked, uses }, volumeUsers(tx));
 }
 

@@ -31,7 +31,7 @@ export function fellowVolumes(tx: ReadTransaction, volume: string): readonly str
 }
 
 /**
- * Whether the volume's program is known to refill a member that has no data or older data. Patroni and etcd do, because
+ * Whether the volume's program is known to refill a member that has no data. Patroni and etcd do, because
  * they never elect such a member. A group with a fixed primary does the opposite: its replicas copy the empty primary.
  */
 export function isKnownToRefill(tx: ReadTransaction, volume: string): boolean {
