@@ -10,7 +10,7 @@ import {
 import type { PortStatus, Task, TaskStatus } from '../api/index.js';
 import { canceled, Code, errorText, LinkedController, SwarmError } from '../base/index.js';
 import type { Clock, Logger } from '../base/index.js';
-import type { Controller, ReportHealthWait } from './exec/index.js';
+import { InterruptedExit, type Controller, type ReportHealthWait } from './exec/index.js';
 import type { RetryQueue, RunQueue } from './run-queue.js';
 import { sameDefinition, sameStatus } from './task-equality.js';
 import { isToStayStopped, nextStep, outcomeOf, settle, WAIT } from './task-state-machine.js';
@@ -191,7 +191,7 @@ export class TaskManager {
   /** Runs a step and applies its result. Returns whether to retry after the delay. */
   async #perform(step: ActiveStep, signal: AbortSignal): Promise<boolean> {
     let outcome = DONE;
-    let endedByItself = false;
+    let endedByItself: boolean | undefined;
     if (step.kind === 'operate') {
       const { operation } = step;
       const { beforePrepare, beforeStart } = this.#deps;
@@ -201,16 +201,17 @@ export class TaskManager {
         // A task that was never healthy must not count as running for a moment: an update would stop the old one.
         if ((await this.controller[operation](signal, this.#reportHealthWait)) === 'ended')
           return await this.#perform(WAIT, signal);
-        if (operation === 'wait') endedByItself = await this.#checkCompletion(signal);
+        if (operation === 'wait' && (await this.#checkCompletion(signal))) endedByItself = true;
       } catch (error) {
         outcome = this.#outcomeOf(operation, error, signal);
+        if (error instanceof InterruptedExit) endedByItself = false;
       }
     }
     const settlement = settle(taskState(this.#task), step, outcome);
     const runtime = this.#needsRuntimeStatus(settlement.state, outcome)
       ? await this.#runtimeStatus(outcome, signal)
       : NO_RUNTIME_STATUS;
-    if (!this.#closed) this.#apply(settlement, runtime, endedByItself && outcome === DONE);
+    if (!this.#closed) this.#apply(settlement, runtime, endedByItself);
     return settlement.retry;
   }
 
@@ -270,7 +271,7 @@ export class TaskManager {
     };
   }
 
-  #apply(settlement: Settlement, runtime: RuntimeStatus, endedByItself = false): void {
+  #apply(settlement: Settlement, runtime: RuntimeStatus, endedByItself?: boolean): void {
     const current = statusOf(this.#task);
     const { container, portStatus } = runtime;
     const status: TaskStatus = {
@@ -280,7 +281,7 @@ export class TaskManager {
       err: settlement.err ?? current.err,
       runtimeStatus: container === undefined ? current.runtimeStatus : { case: 'container', value: container },
       portStatus: portStatus ?? current.portStatus,
-      ...(endedByItself && { endedByItself }),
+      ...(endedByItself !== undefined && { endedByItself }),
     };
     if (settlement.err !== undefined && (settlement.serverWait ?? current.serverWait))
       status.serverWait = settlement.serverWait;

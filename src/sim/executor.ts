@@ -1,5 +1,6 @@
 import {
   ExitError,
+  InterruptedExit,
   TemporaryError,
   volumeMounts,
   type ContainerFiles,
@@ -281,12 +282,12 @@ export class SimExecutor implements Executor {
     if (container?.state === 'running') exit(container, exitCode);
   }
 
-  /** Sends a running task the signal of `docker stop`, on which it ends with 0. */
-  stopFromOutside(taskId: string): void {
+  /** Ends a running task as `docker stop` or a power cut does. */
+  stopFromOutside(taskId: string, exitCode = 0): void {
     const container = this.#engine.containers.get(taskId);
     if (container?.state !== 'running') return;
     container.isSignalled = true;
-    exit(container, 0);
+    exit(container, exitCode);
   }
 
   /** Removes a task's container without notice, like an engine that was reset. */
@@ -434,7 +435,8 @@ export class SimController implements Controller {
     }
     this.#executor.checkEngine();
     if (this.#executor.container(this.#task.id) === undefined) throw noContainer(this.#task.id);
-    if (container.exitCode !== 0) throw new ExitError(container.exitCode, '');
+    if (container.exitCode === 0) return;
+    throw container.isSignalled ? new InterruptedExit(container.exitCode) : new ExitError(container.exitCode, '');
   }
 
   async hasEndedByItself(): Promise<boolean> {

@@ -248,7 +248,7 @@ export class SimMachine {
       this.executor.startEngine();
       this.executor.compose?.losePower();
       this.database.losePower();
-      for (const id of this.executor.running()) this.executor.crash(id, 137);
+      for (const id of this.executor.running()) this.executor.stopFromOutside(id, 137);
     }
     this.#release();
   }

@@ -99,6 +99,13 @@ export class ExitError extends SwarmError {
   }
 }
 
+/** The task has not ended by itself: its machine or its engine has stopped, or somebody has sent it a signal. */
+export class InterruptedExit extends ExitError {
+  constructor(exitCode: number) {
+    super(exitCode, '');
+  }
+}
+
 /** The error of a task in which the kernel has killed a process for lack of memory. */
 export function outOfMemoryExit(exitCode: number, { spec }: Task): ExitError {
   const bytes = spec?.resources?.limits?.memoryBytes ?? 0n;

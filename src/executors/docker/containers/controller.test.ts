@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { create } from '@bufbuild/protobuf';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
-import { TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
+import { InterruptedExit, TemporaryError, type Dependencies } from '../../../agent/exec/index.js';
 import {
   Mount_BindOptions_Propagation,
   LogSubscriptionOptionsSchema,
@@ -261,6 +261,33 @@ describe('a task in a container', () => {
       await expect(each.start(NEVER)).rejects.toThrow('No such container');
     }
     expect(engine.made).toBe(1);
+  });
+
+  it.for([
+    { actions: ['die'], isInterrupted: false },
+    { actions: ['kill', 'die'], isInterrupted: true },
+    { actions: [], isInterrupted: true },
+  ])('tells a crash from an interruption by the events $actions', async ({ actions, isInterrupted }) => {
+    await controller.prepare(NEVER);
+    await controller.start(NEVER);
+    const ended = { Id: 'c1', State: { Status: 'exited', ExitCode: 255 }, Config: {}, NetworkSettings: {} };
+    const events = actions.map((Action) => ({ Action, Actor: { ID: 'c1', Attributes: { signal: '15' } } }));
+    engine.mishap = ({ url = '' }, response) => {
+      if (url.endsWith('/json')) response.end(JSON.stringify(ended));
+      else if (url.includes('until=')) response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+      return response.writableEnded;
+    };
+    const patient = new DockerExecutor(
+      { engineAddr: `unix://${join(dir, 'engine.sock')}`, runtimeDir: join(dir, 'run'), stateDir: dir },
+      { clock: new SystemClock(), random: new CryptoRandom(), log: SILENT_LOGGER },
+    );
+    const error = await patient
+      .controller(TASK, DEPENDENCIES)
+      .wait(NEVER)
+      .catch((thrown: unknown) => thrown);
+    await patient.close();
+    expect(error).toMatchObject({ exitCode: 255 });
+    expect(error instanceof InterruptedExit).toBe(isInterrupted);
   });
 
   it('keeps its secrets while the engine is unreachable', async () => {

@@ -2,6 +2,7 @@ import { stat } from 'node:fs/promises';
 
 import {
   containerSpec,
+  InterruptedExit,
   logSelection,
   TASK_ID_LABEL,
   TemporaryError,
@@ -565,8 +566,10 @@ export class DockerController implements Controller {
       const { State: state } = container;
       if (hasEnded(state.Status)) {
         const failure = failureOf(this.#task, container, unhealthy);
-        if (failure !== undefined) throw failure;
-        return 'ended';
+        if (failure === undefined) return 'ended';
+        const hasKnownCause = unhealthy !== undefined || state.OOMKilled === true || Boolean(state.Error);
+        if (hasKnownCause || (await this.#engine.hasEndedByItself(container, signal))) throw failure;
+        throw new InterruptedExit(failure.exitCode);
       }
       await this.#steps.checkLosses(container, signal);
       const health = healthOf(container);

@@ -95,7 +95,10 @@ function slotRecoveryMs(service: Service, slot: readonly Task[], nowMs: number, 
   return tasks.slice(at + 1).some((task) => hasSpec(task) && isProof(task)) ? undefined : neededMs;
 }
 
-/** Leaves out a failure that looks like a power cut. Programs use that exit code too, so several such failures count. */
+/**
+ * Leaves out a failure that looks like a power cut, for a stock agent does not tell. Programs use that exit code too,
+ * so several such failures count.
+ */
 function withoutPowerCut(failures: readonly Task[]): readonly Task[] {
   const others = failures.filter(({ status }) => status?.runtimeStatus.value?.exitCode !== POWER_CUT_EXIT_CODE);
   return failures.length - others.length > 1 ? failures : others;
@@ -104,6 +107,7 @@ function withoutPowerCut(failures: readonly Task[]): readonly Task[] {
 /** A task that fails after it was replaced had been told to stop, or had lost its node. */
 function hasFailedByItself(task: Task, next: Task | undefined): boolean {
   if (taskState(task) !== TaskState.FAILED || task.desiredState === TaskState.REMOVE) return false;
+  if (task.status?.endedByItself === false) return false;
   return next === undefined || createdMs(next) >= statusMs(task);
 }
 
