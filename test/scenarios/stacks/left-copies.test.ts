@@ -673,3 +673,37 @@ describe('the finding data-left-behind', () => {
     expect((await swarm.run('cluster doctor --verbose')).text).not.toContain('has left shop_kv behind');
   });
 });
+
+describe('a folder whose place a new clone has taken', () => {
+  const CHANGED = { services: { web: { image: 'web:2', volumes: [UPLOADS] } }, volumes: {} };
+
+  /** Its node reports another stamp. */
+  async function cloned() {
+    const started = await start();
+    await started.deploy(uploadsFile());
+    const { volumes, directories } = started.swarm.machine('m1').executor.localVolumes;
+    const volume = volumes.get('shop_folder.uploads');
+    if (volume?.stamp === undefined) throw new Error('the folder has no volume with a stamp');
+    const { stamp } = volume;
+    volume.stamp = { id: 'clone', movedTo: '' };
+    return { ...started, directories, putBack: () => void (volume.stamp = stamp) };
+  }
+
+  it('gets no task and is not moved, until it is put back', async () => {
+    const { swarm, line, deploy, run, putBack } = await cloned();
+    const said = await swarm.run(line(CHANGED, 'shop', '--yes --timeout 1m'));
+    expect(said).toMatchObject({ code: 1, text: expect.stringContaining('web runs its old version') });
+    expect((await swarm.run('data move shop_folder.uploads --to w2')).code).toBe(1);
+    await swarm.cluster.step(120_000);
+    putBack();
+    await deploy(CHANGED);
+    await run('data move shop_folder.uploads --to w2');
+  });
+
+  it('is used once a deployment has named that loss', async () => {
+    const { swarm, run, directories } = await cloned();
+    directories.delete('/srv/shop/uploads');
+    const file = swarm.checkOut({ file: CHANGED, tracked: [] }, '/srv/shop');
+    expect(await run(`stack deploy shop ${ACCEPTING} --timeout 2m --file ${file}`)).toContain('is deployed');
+  });
+});

@@ -82,7 +82,7 @@ function begin() {
   };
   const volumes = {
     turns: new OneAtATime(),
-    stamps: { usersOf: async (name: string) => usersOf(name) },
+    stamps: { usersOf: async (name: string) => usersOf(name), read: async (): Promise<object> => ({}) },
     inspect: async (name: string) => (existsSync(pathOf(name)) ? { users: usersOf(name) } : undefined),
     measure: async (): Promise<object> => ({}),
     unpack: async (name: string) => write(pathOf(name), { log: 'kept' }),
@@ -221,6 +221,15 @@ it('leaves the files of a folder that has the current ones', async () => {
   const { folder, run } = begin();
   await run({ deliveries: [{ volume: VOLUME, to: { case: 'directory', value: folder }, isInPlace: true }] });
   expect(read(folder)).toEqual(EARLIER);
+});
+
+it('does not hand back a folder whose place a new clone has taken', async () => {
+  const { folder, volumes, run } = begin();
+  volumes.stamps.read = async () => ({ isDirectoryGone: true });
+  const deliveries: Order['deliveries'] = [
+    { volume: VOLUME, to: { case: 'directory', value: folder }, isInPlace: true },
+  ];
+  await expect(run({ deliveries, dryRun: true })).rejects.toThrow('Compose would start without them');
 });
 
 it("leaves the files of a folder that is the volume's own directory", async () => {

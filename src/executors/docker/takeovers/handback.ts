@@ -40,6 +40,7 @@ export async function handBack(request: HandbackOrder, deps: HandbackDeps): Prom
     throw refusal(`Compose already runs ${running.name}, without the current data: run ${down} there`);
   }
   for (const delivery of copies) await checkDelivery(delivery, request, deps);
+  for (const delivery of request.deliveries.filter(({ isInPlace }) => isInPlace)) await checkInPlace(delivery, deps);
   if (request.dryRun) return [];
   const asides: string[] = [];
   for (const placeholder of placeholders) {
@@ -123,6 +124,12 @@ async function createPlaceholder(
   };
   const query = { name: `${project}-${service}-1` };
   await engine.call({ method: 'POST', path: '/containers/create', query, body }, signal);
+}
+
+async function checkInPlace({ volume, to }: Delivery, { volumes, signal }: HandbackDeps): Promise<void> {
+  if (!(await volumes.stamps.read(volume, signal)).isDirectoryGone) return;
+  const harm = `${to.value} no longer has the files of volume ${volume}, and Compose would start without them`;
+  throw refusal(`${harm}: put that folder back; or, if they may be lost, remove the stack without --to-compose`);
 }
 
 async function checkDelivery({ volume, to }: Delivery, request: HandbackOrder, deps: HandbackDeps): Promise<void> {

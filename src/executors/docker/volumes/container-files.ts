@@ -64,7 +64,7 @@ export async function removeTaskContainer(
  * cannot be read, a stack's volumes are kept, unless the task says which ones the leader has recorded.
  */
 async function keptVolumes(engine: Engine, container: Inspected, task: Task | undefined, signal: AbortSignal) {
-  const stamps = new EngineStamps(engine, async () => []);
+  const stamps = new EngineStamps(engine);
   const mayBeKept = task?.files === undefined && container.Config.Labels?.[NAMESPACE_LABEL] !== undefined;
   const kept: string[] = [];
   for (const volume of Object.values(imageVolumesOf(container))) {

@@ -18,6 +18,7 @@ import { userOfContainer } from '../containers/container-user.js';
 import { rootOfContainers } from '../engine/engine-traits.js';
 import type { Engine } from '../engine/engine.js';
 import { directoryOf, type EngineVolume } from './local-volumes.js';
+import { EngineStamps } from './volume-stamps.js';
 
 /** The file with a volume's `FolderState`. It is beside the volume's `_data`, where no container sees it. */
 const STATE_FILE = 'swarmkit-folder.json';
@@ -132,8 +133,17 @@ async function prepareFolder(name: string, mounts: readonly Mount[], preparation
     filling === undefined && !folder.isAdopted && isDue && volume.Labels?.[DATA_MOVE_LABEL] === undefined;
   if (filling === 'begun' || (mayBeNew && (await root.names()).length === 0)) await fill(folder, preparation);
   if (preparation.before === 'create') return;
+  if (volume.Options?.['device'] !== undefined) await adoptDirectory(name, preparation);
   await renew(folder, preparation);
   await prepareMounts(folder, preparation);
+}
+
+/** A full disk must not keep a task from starting. */
+async function adoptDirectory(volume: string, { engine, signal }: Preparation): Promise<void> {
+  await new EngineStamps(engine).adoptDirectory(volume, signal).catch((error: unknown) => {
+    signal.throwIfAborted();
+    engine.log.warn({ volume, error: errorText(error) }, 'cannot stamp a folder, will retry at its next start');
+  });
 }
 
 async function fill(folder: Folder, preparation: Preparation): Promise<void> {

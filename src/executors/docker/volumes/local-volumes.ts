@@ -4,7 +4,14 @@ import { access, mkdir, realpath } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
-import type { LocalVolume, LocalVolumes, Measurement, OpenVolume, StandbyFiles } from '../../../agent/exec/index.js';
+import type {
+  LocalVolume,
+  LocalVolumes,
+  Measurement,
+  OpenVolume,
+  StandbyFiles,
+  VolumeStamps,
+} from '../../../agent/exec/index.js';
 import { VolumeContent, type ConflictChoice, type FileConflict, type HandbackOrder } from '../../../api/index.js';
 import {
   canceled,
@@ -76,7 +83,7 @@ interface ListedContainer {
 
 /** The named volumes of a Docker Engine. */
 export class EngineVolumes implements LocalVolumes {
-  readonly stamps: EngineStamps;
+  readonly stamps: VolumeStamps;
   readonly files: EngineFiles;
   readonly containers: EngineContainers;
   /** Set by the executor, because rounds need its pauses. */
@@ -88,9 +95,12 @@ export class EngineVolumes implements LocalVolumes {
     private readonly engine: Engine,
     private readonly stateDir: string,
   ) {
-    this.stamps = new EngineStamps(engine, async (name, signal) =>
-      (await this.#containersOf(name, signal)).map(userOf),
-    );
+    const stamps = new EngineStamps(engine);
+    this.stamps = {
+      read: (name, signal) => stamps.read(name, signal),
+      write: (name, stamp, signal) => stamps.write(name, stamp, signal),
+      usersOf: async (name, signal) => (await this.#containersOf(name, signal)).map(userOf),
+    };
     this.containers = new EngineContainers(engine);
     this.files = filesOf(engine);
   }

@@ -26,6 +26,7 @@ import {
   type PlannedDeployment,
   type Submission,
 } from '../../deployments/client/index.js';
+import type { VolumeClaim } from '../../deployments/client/submit.js';
 import type { PlanView } from '../../deployments/client/plan-view.js';
 import { newOrder } from '../../deployments/client/submit.js';
 import { lossesOfPlan } from '../../deployments/manager/index.js';
@@ -255,7 +256,18 @@ async function agreeOn(
     await fetchImages(deps, translated, items, planned.plan);
     await report({ kind: 'takeover-ready', project: describeProject(opened.takeover.found) });
   }
-  return { planned, claims: claimsByNode(translated), lose: [...named, ...disproved] };
+  return { planned, claims: claimsOf(translated, planned.plan), lose: [...named, ...disproved] };
+}
+
+/** The project's claims, and those of the emptied folders whose loss the plan has the user name. */
+function claimsOf(translated: TranslatedProject, stackPlan: StackPlan): readonly VolumeClaim[] {
+  const lostNames = lossesOfPlan(stackPlan).map(({ name }) => name);
+  const claims = new Map(translated.claims);
+  for (const { loss, emptiedVolume } of translated.projectLosses) {
+    if (emptiedVolume !== undefined && lostNames.includes(loss.name))
+      claims.set(emptiedVolume, translated.deployTarget.nodeId);
+  }
+  return claimsByNode({ ...translated, claims });
 }
 
 /**

@@ -214,6 +214,7 @@ function directoryOf({ volume, source, path }: SentRoot, facts: FolderFacts, rem
       text: `${device} has had the files of ${volume}, and ${fate}, so the services would start with an empty folder`,
       remedy: 'move it back, or link that path to its new place',
       source,
+      emptiedVolume: volume,
     });
   }
   const isLinked = deployTarget.isRemote !== true && checkout.isSamePlace(device, source);

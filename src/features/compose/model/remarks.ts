@@ -86,12 +86,15 @@ export interface ProjectLoss {
   readonly loss: DataLoss;
   /** Set if only the services that mount this path of the checkout are affected. */
   readonly source: string | undefined;
+  /** The manager's volume whose files are lost. The deployment claims it as it is, or no task would start on it. */
+  readonly emptiedVolume: string | undefined;
 }
 
 interface LossDescription
   extends Pick<DataLoss, 'name' | 'text' | 'remedy'>,
     Partial<Pick<DataLoss, 'fate' | 'hostname' | 'paths'>> {
   readonly source?: string;
+  readonly emptiedVolume?: string;
 }
 
 /** The kinds of notes that only describe how the swarm runs the project, and so are the same in every deployment. */
@@ -141,9 +144,13 @@ export class Remarks {
     this.noted.push({ kind, key, text, ...more });
   }
 
-  lose(kind: DataLoss_Kind, { name, text, remedy, source, ...place }: LossDescription): void {
+  lose(kind: DataLoss_Kind, { name, text, remedy, source, emptiedVolume, ...place }: LossDescription): void {
     if (this.losses.some(({ loss }) => loss.name === name)) return;
-    this.losses.push({ loss: { ...lossOfKind(kind, name, oneLine(text), oneLine(remedy)), ...place }, source });
+    this.losses.push({
+      loss: { ...lossOfKind(kind, name, oneLine(text), oneLine(remedy)), ...place },
+      source,
+      emptiedVolume,
+    });
   }
 
   leave(volume: LeftVolume): void {
