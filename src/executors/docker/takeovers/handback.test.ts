@@ -223,6 +223,13 @@ it('leaves the files of a folder that has the current ones', async () => {
   expect(read(folder)).toEqual(EARLIER);
 });
 
+it('hands a folder back in place beside a container that writes to it by its path', async () => {
+  const { folder, volumes, run, volumeFiles } = begin();
+  volumes.inspect = async () => ({ users: [{ name: 'ftp', isTask: false, isRunning: true }] });
+  await run({ deliveries: [{ volume: VOLUME, to: { case: 'directory', value: folder }, isInPlace: true }] });
+  expect([read(folder), volumeFiles()]).toEqual([EARLIER, {}]);
+});
+
 it('does not hand back a folder whose place a new clone has taken', async () => {
   const { folder, volumes, run } = begin();
   volumes.stamps.read = async () => ({ isDirectoryGone: true });

@@ -4,7 +4,6 @@ import { posix } from 'node:path';
 import type { LocalVolumes } from '../../../agent/exec/index.js';
 import type { ComposeContainer, Delivery, HandbackOrder, Placeholder } from '../../../api/index.js';
 import { argv, commandLine, errorText, humanSize, refusal, SECOND_MS } from '../../../base/index.js';
-import { removeUnused } from '../../../features/data/agent/volume-swap.js';
 import { asideName, oldCopyLabels } from '../../../features/data/model/index.js';
 import { VARIABLES_BYTES_MAX } from '../../../features/variables/model/variables.js';
 import { SENT_LIST } from '../../../platform/project-folders/sent-list.js';
@@ -52,10 +51,21 @@ export async function handBack(request: HandbackOrder, deps: HandbackDeps): Prom
   for (const delivery of request.deliveries) {
     if (!delivery.isInPlace) asides.push(...(await deliver(delivery, request, deps)));
     if (delivery.to.case !== 'directory') continue;
-    await removeUnused(delivery.volume, deps.volumes, deps.signal);
+    await removeVolume(delivery.volume, deps);
     await removeSentList(delivery.to.value, deps.engine);
   }
   return asides;
+}
+
+/** A container that mounts the directory by its path is not in the way, because the directory keeps its files. */
+async function removeVolume(name: string, { volumes, signal }: HandbackDeps): Promise<void> {
+  // This also removes a helper container that a move has left.
+  if ((await volumes.inspect(name, signal)) === undefined) return;
+  const users = await volumes.stamps.usersOf(name, signal);
+  const other = users.find(({ isTask, isRunning }) => isRunning || !isTask);
+  if (other !== undefined) throw refusal(`container ${other.name} mounts volume ${name}: remove that container`);
+  for (const user of users) await volumes.removeContainer(user.name, signal);
+  await volumes.turns.run(() => volumes.remove(name, signal));
 }
 
 /** Only deployments need the list of sent files. The versions that conflicts have kept aside are the user's, and stay. */
