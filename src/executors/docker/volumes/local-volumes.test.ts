@@ -55,7 +55,7 @@ function begin(change: object = {}) {
   };
   const addContainer = (State: string, Labels = {}) => containers.push({ Id: 'id', Names: ['/db'], State, Labels });
   const volumes = new EngineVolumes(engine as unknown as Engine, root);
-  return { root, engine, events, containers, running, deletions, addContainer, volumes };
+  return { root, engine, answers, events, containers, running, deletions, addContainer, volumes };
 }
 
 it.each([
@@ -78,6 +78,7 @@ it.each([
 it.each([
   ['writes to its folder', { Source: '/srv/shop/uploads' }, {}, ['ftp']],
   ['writes to a path in its folder', { Source: '/srv/shop/uploads/in' }, {}, ['ftp']],
+  ['writes to the folder of the project', { Source: '/srv/shop' }, {}, ['ftp']],
   ['only reads its folder', { Source: '/srv/shop/uploads', RW: false }, {}, []],
   ['mounts the whole disk', { Source: '/' }, {}, []],
   ['writes beside its folder', { Source: '/srv/shop/uploads2' }, {}, []],
@@ -102,6 +103,15 @@ it.each([
   symlinkSync('real', `${root}/link`);
   Options.device = `${root}/${device}`;
   const Mounts = [{ Type: 'bind', Source: `${root}/${source}`, RW: true }];
+  running.push({ Id: 'id', Names: ['/ftp'], State: 'running', Labels: {}, Mounts });
+  expect((await volumes.inspect('pg', NEVER))?.users).toEqual([{ name: 'ftp', isRunning: true, isTask: false }]);
+});
+
+it('counts a writer of its folder that has another volume bound to it', async () => {
+  const Options = { type: 'none', o: 'bind', device: '/srv/uploads' };
+  const { volumes, running, answers } = begin({ Options, Labels: { [DIRECTORY_LABEL]: '' } });
+  answers['/volumes/other'] = { Driver: 'local', Options };
+  const Mounts = [{ Type: 'volume', Name: 'other', Source: '/docker/volumes/other/_data', RW: true }];
   running.push({ Id: 'id', Names: ['/ftp'], State: 'running', Labels: {}, Mounts });
   expect((await volumes.inspect('pg', NEVER))?.users).toEqual([{ name: 'ftp', isRunning: true, isTask: false }]);
 });

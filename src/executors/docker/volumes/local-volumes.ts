@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { constants, existsSync } from 'node:fs';
-import { access, mkdir, realpath } from 'node:fs/promises';
+import { access, mkdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -78,7 +78,7 @@ interface ListedContainer {
   readonly Names: readonly string[];
   readonly State: string;
   readonly Labels: Readonly<Record<string, string>>;
-  readonly Mounts?: readonly { readonly Type: string; readonly Source: string; readonly RW: boolean }[] | null;
+  readonly Mounts?: readonly { readonly Name?: string; readonly Source: string; readonly RW: boolean }[] | null;
 }
 
 /** The named volumes of a Docker Engine. */
@@ -127,14 +127,17 @@ export class EngineVolumes implements LocalVolumes {
     if (volume === undefined) return undefined;
     const containers = await this.#containersOf(name, signal);
     for (const { Id } of containers.filter(isOwn)) await this.removeContainer(Id, signal);
-    return stateOf(volume, [...containers, ...(await this.#folderWriters(volume, signal))]);
+    return stateOf(volume, [...containers, ...(await this.#folderWriters(name, volume, signal))]);
   }
 
   async measure(name: string, signal: AbortSignal): Promise<Measurement> {
     const found = await this.engine.find<EngineVolume>(volumePath(name), signal);
     const volume =
       found &&
-      stateOf(found, [...(await this.#containersOf(name, signal)), ...(await this.#folderWriters(found, signal))]);
+      stateOf(found, [
+        ...(await this.#containersOf(name, signal)),
+        ...(await this.#folderWriters(name, found, signal)),
+      ]);
     const root = found && (await directoryOf(this.engine, found));
     const files = root === undefined ? {} : await measureVolume(root, signal);
     const canCopyLive = (found === undefined || root !== undefined) && (await this.#canCopyLive(signal));
@@ -406,26 +409,24 @@ export class EngineVolumes implements LocalVolumes {
   }
 
   /**
-   * The running plain containers that write to the volume's folder by a bind mount, which the engine does not count as a
-   * use. A mount above the folder does not count, because monitoring and backup programs mount whole disks.
+   * The running plain containers that can write to the volume's folder by a bind mount or through another volume, which
+   * the engine does not count as a use. A mount of the whole disk does not count, because monitoring programs have one.
    */
-  async #folderWriters(volume: EngineVolume, signal: AbortSignal): Promise<readonly ListedContainer[]> {
+  async #folderWriters(name: string, volume: EngineVolume, signal: AbortSignal): Promise<readonly ListedContainer[]> {
     const folder = isPlain(volume) ? volume.Options?.['device'] : undefined;
     if (folder === undefined) return [];
     const running = await this.engine.call<ListedContainer[]>({ method: 'GET', path: '/containers/json' }, signal);
-    const realFolder = await this.#withoutLinks(folder);
+    const realFolder = await this.containers.pathOf(folder, signal);
+    const overlaps = (path: string): boolean =>
+      path !== '/' && (isWithin(path, realFolder) || isWithin(realFolder, path));
     const writers: ListedContainer[] = [];
     for (const container of running.filter((one) => !userOf(one).isTask)) {
-      const binds = container.Mounts?.filter(({ Type, RW }) => Type === 'bind' && RW) ?? [];
-      const sources = await Promise.all(binds.map(({ Source }) => this.#withoutLinks(Source)));
-      if (sources.some((source) => isWithin(source, realFolder))) writers.push(container);
+      const sources = (container.Mounts ?? []).flatMap(({ Name, Source, RW }) => (RW && (Name || Source)) || []);
+      if (sources.includes(name)) continue;
+      const paths = await Promise.all(sources.map((source) => this.containers.pathOf(source, signal)));
+      if (paths.some(overlaps)) writers.push(container);
     }
     return writers;
-  }
-
-  /** A path of the engine that this process cannot follow stays as it is. */
-  async #withoutLinks(path: string): Promise<string> {
-    return this.engine.sharedFiles ? realpath(path).catch(() => path) : path;
   }
 
   /**
