@@ -76,6 +76,8 @@ export interface SimScript {
   readonly exec?: SimCommand;
   /** The paths that its image declares with `VOLUME`. */
   readonly imageVolumes?: readonly string[];
+  /** What its image runs. */
+  readonly commandLine?: string;
   /** Called when the container starts to run and when it ends, whether or not an agent notices. */
   readonly onStart?: () => void;
   readonly onExit?: (exitCode: number) => void;
@@ -108,6 +110,7 @@ interface SimContainer {
   readonly stack: string | undefined;
   /** By path: the anonymous volumes that the engine has created for the image. */
   readonly imageVolumes: Readonly<Record<string, string>>;
+  readonly commandLine: string;
   exitCode: number;
   isSignalled?: boolean;
   readonly waiters: Set<() => void>;
@@ -307,14 +310,21 @@ export class SimExecutor implements Executor {
   createContainer(
     taskId: string,
     { spec, serviceAnnotations }: Partial<Task> = {},
-    imagePaths: readonly string[] = [],
+    { imageVolumes: imagePaths = [], commandLine = '' }: SimScript = {},
   ): void {
     if (this.#engine.containers.has(taskId)) return;
     const mounts = containerOfSpec(spec)?.mounts ?? [];
     const imageVolumes = newImageVolumes(taskId, imagePaths, mounts);
     const volumes = [...localVolumeSources(spec), ...Object.values(imageVolumes)];
     const stack = stackOf({ annotations: serviceAnnotations });
-    const container: SimContainer = { state: 'created', stack, imageVolumes, exitCode: 0, waiters: new Set() };
+    const container: SimContainer = {
+      state: 'created',
+      stack,
+      imageVolumes,
+      commandLine,
+      exitCode: 0,
+      waiters: new Set(),
+    };
     this.#engine.containers.set(taskId, container);
     const labelsOf = (volume: string) => mounts.find(({ source }) => source === volume)?.volumeOptions?.labels;
     this.localVolumes.addUser(
@@ -376,7 +386,7 @@ export class SimController implements Controller {
     }
     fail(this.#script.prepareError);
     if (this.#task.volumes.length > 0) await volumeMounts(this.#task, this.dependencies, signal);
-    this.#executor.createContainer(this.#task.id, this.#task, this.#script.imageVolumes);
+    this.#executor.createContainer(this.#task.id, this.#task, this.#script);
   }
 
   async start(signal: AbortSignal, report?: ReportHealthWait): Promise<'ended' | void> {

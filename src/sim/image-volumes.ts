@@ -7,6 +7,7 @@ import type { SimVolumes } from './local-volumes.js';
 interface Container {
   readonly state: string;
   readonly imageVolumes: Readonly<Record<string, string>>;
+  readonly commandLine: string;
 }
 
 /** By path: a name of 64 hexadecimal digits for each of the image's paths at which the task mounts nothing. */
@@ -35,9 +36,9 @@ export function containerFilesOf(containerOf: (taskId: string) => Container | un
   return {
     imageVolumes: async (taskName) => {
       const container = containerOf(taskIdIn(taskName));
-      return (
-        container && { imageVolumes: container.imageVolumes, hasRun: container.state !== 'created', commandLine: '' }
-      );
+      if (container === undefined) return undefined;
+      const { imageVolumes, state, commandLine } = container;
+      return { imageVolumes, hasRun: state !== 'created', commandLine };
     },
     setAside: async () => undefined,
   };

@@ -2,8 +2,10 @@
 import { assert, describe, expect, it } from 'vitest';
 
 import { isRunnable, NAMESPACE_LABEL, taskState, TaskState } from '../../../src/api/index.js';
+import { PRESENT } from '../../../src/sim/machine.js';
 import { by } from '../../../src/store/index.js';
 import { request } from '../data/docker.js';
+import { earlierProgram } from '../releases/earlier-program.js';
 import { ComposeSwarm } from '../takeovers/swarm.js';
 
 const PATH = '/var/lib/postgresql/data';
@@ -22,10 +24,11 @@ function specOf({ Labels = {}, Replicas = 1, container, ForceUpdate = 0 }: Setti
 }
 
 /** Creates the service, and writes a row. */
-async function start(settings: Settings) {
+async function start(settings: Settings, { program = PRESENT, commandLine = '' } = {}) {
   const swarm = new ComposeSwarm();
+  swarm.cluster.program = program;
   swarm.reportsFiles = true;
-  swarm.script = () => ({ imageVolumes: [PATH] });
+  swarm.script = () => ({ imageVolumes: [PATH], commandLine });
   await swarm.start();
   const send = async (method: string, path: string, body?: object) => {
     const answer = await swarm.cluster.wait(request(swarm.shell.api, method, path, body));
@@ -90,6 +93,36 @@ it.each([
   rows()?.push('later');
   await update({ ForceUpdate: 1 });
   expect([rows()?.includes('row'), rows()?.includes('later')]).toEqual([hasRow, true]);
+});
+
+describe.each([
+  ['its image', 'postgres:17', ''],
+  ['its command line', 'shop/db:1', 'docker-entrypoint.sh postgres'],
+])('a database of the previous release that is known by %s', (_, Image, commandLine) => {
+  it('keeps its rows if its stack is removed right after the upgrade', async () => {
+    const settings = { Labels: IN_STACK, container: { Image } };
+    const { swarm, send, create, task, rows } = await start(settings, { program: earlierProgram(), commandLine });
+    const { cluster } = swarm;
+    const first = task();
+    for (const machine of cluster.machines.values()) {
+      await cluster.stop(machine);
+      machine.program = PRESENT;
+      cluster.start(machine);
+      await cluster.step(20_000);
+    }
+    expect(task().id).toBe(first.id);
+    await send('DELETE', '/services/shop_db');
+    await create();
+    expect(rows()).toContain('row');
+  });
+});
+
+it('keeps the rows of a database from the moment that it is no longer called a cache', async () => {
+  const { send, update, rows } = await start({ Labels: { ...IN_STACK, 'com.swarmkit.data.keep': 'false' } });
+  await update({ Labels: IN_STACK });
+  await send('DELETE', '/services/shop_db');
+  await send('POST', '/services/create', specOf({ Labels: IN_STACK }));
+  expect(rows()).toContain('row');
 });
 
 it("starts afresh in a stack once the user has removed the database's volume too", async () => {

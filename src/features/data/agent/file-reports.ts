@@ -121,10 +121,12 @@ export class FileReports {
   }
 
   async #reportVolumes(task: Task, signal: AbortSignal): Promise<void> {
-    if (taskState(task) < TaskState.RUNNING || task.files !== undefined || this.#reported.has(task.id)) return;
+    if (taskState(task) < TaskState.RUNNING || this.#reported.has(task.id)) return;
     const found = await this.deps.files.imageVolumes(taskName(task), signal);
     if (found !== undefined && Object.keys(found.imageVolumes).length > 0) {
-      await this.#send(task, { ...reportOf(found), isUnused: !found.hasRun }, signal);
+      const report = { ...reportOf(found), isUnused: !found.hasRun };
+      const isKnown = task.files?.runsDatabase === report.runsDatabase;
+      if (!isKnown) await this.#send(task, report, signal);
     }
     this.#reported.add(task.id);
   }

@@ -75,13 +75,13 @@ export function noteFiles(
 
 /**
  * The reconciler that records the anonymous volumes of services that start to keep them. Their nodes have reported the
- * volumes earlier: before the service asked to keep them, or before it was scaled down to one replica.
+ * volumes earlier: to another leader, before the service's labels changed, or before it was scaled down to one replica.
  */
 export function imageVolumeKeeper(
   tx: ReadTransaction,
   { store, random }: Pick<DataDeps, 'store' | 'random'>,
 ): Reconciler {
-  let dirty = new Set(tx.find('service', by.all()).flatMap(({ id, spec }) => (keepsImageVolumes(spec) ? id : [])));
+  let dirty = new Set(tx.find('service', by.all()).flatMap(({ id, spec }) => (mayKeepImageVolumes(spec) ? id : [])));
   return {
     tables: ['service', 'task'],
     filter: concerns,
@@ -102,7 +102,7 @@ export function imageVolumeKeeper(
 }
 
 function concerns(event: ObjectEvent): boolean {
-  if (event.table === 'service') return keepsImageVolumes(event.object.spec);
+  if (event.table === 'service') return mayKeepImageVolumes(event.object.spec);
   return event.table === 'task' && event.object.files !== undefined;
 }
 
