@@ -69,7 +69,7 @@ export function whyNoStandby(tx: ReadTransaction, record: DataRecord, users: Vol
   if (!nodes.some((node) => node.id !== nodeId && mayKeepStandby(node, services)))
     return nodes.length === 1 ? 'the swarm has one node' : 'no other node suits its services';
   const hasBegun = record.keepsStandby || wishFor(declaring, volume) !== 'default' || keepsStandbys(tx, stack);
-  return hasBegun ? undefined : 'it begins with the next deployment of its stack';
+  return hasBegun ? undefined : 'it begins with the next deployment of its stack by swarmctl';
 }
 
 /** A stack of an earlier release gets standby copies with a deployment, whose plan tells the user. */
