@@ -206,6 +206,32 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     expect(await shell(folder, 'swarmctl task exec album_web.1 cat /uploads/photo </dev/null')).toBe('cat\n');
   });
 
+  useSteps()('surprise: a task ends while a new clone has the place of the project', async () => {
+    const folder = `${home}/srv/gallery`;
+    const web = { ...IDLE, network_mode: 'none', volumes: ['./uploads:/uploads'] };
+    const clone = { ...composeFile({ web }), 'uploads/.gitkeep': '' };
+    const deploy = 'swarmctl stack deploy gallery --yes';
+    const read = 'swarmctl task exec gallery_web.1 cat /uploads/photo </dev/null';
+    const containers = 'docker ps --quiet --filter name=gallery_web';
+    await writeFiles(folder, clone);
+    await shell(folder, `${deploy}; echo cat >uploads/photo; sleep 2; mv ${folder} ${folder}.old`);
+    await writeFiles(folder, clone);
+    expect(await shell(folder, 'swarmctl stack restart gallery', 1)).toContain(`put ${folder}/uploads back`);
+    await shell(folder, `docker kill $(${containers})`);
+    await eventually(async () =>
+      expect(await shell(folder, 'swarmctl cluster doctor || true')).toContain(`${folder}/uploads was replaced`),
+    );
+    expect(await shell(folder, containers)).toBe('');
+    await shell(folder, `rm -r uploads; mv ${folder}.old/uploads .`);
+    await eventually(async () => expect(await shell(folder, read)).toBe('cat\n'), HEAVY);
+
+    await shell(folder, `rm -r ${folder}`);
+    await writeFiles(folder, clone);
+    const [lose] = /--lose \S+/.exec(await shell(folder, deploy, 1)) ?? [];
+    await shell(folder, `${deploy} ${lose}; swarmctl stack restart gallery`);
+    expect(await shell(folder, 'swarmctl task exec gallery_web.1 ls /uploads </dev/null')).toBe('');
+  });
+
   useSteps()('surprise: the project is moved away, and then restarted', async () => {
     const folder = `${home}/srv/diary`;
     const web = { ...IDLE, network_mode: 'none', volumes: ['./pages:/pages'] };

@@ -214,6 +214,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
   const doubt = restoreDoubt(tx, record);
   // Without a node to wait for, the others are about to say where the files are.
   if (doubt !== undefined) return doubt.advice && { ...removal, why: doubt.text, ...doubt.advice };
+  const directory = homeCopy(record)?.directory;
   const folder = copiesOf(tx, volume).find(isLatestDirectory);
   const where = folder === undefined ? 'are not there any more' : `may still be in the folder ${folder.name}`;
   const own = isMissing ? 'to start with an empty volume:' : 'to continue with the files that it has now:';
@@ -222,6 +223,7 @@ function volumeTrouble(tx: ReadTransaction, record: DataRecord, backupOf: LastBa
     why: `its files ${where}, and no task starts without them unless you say so`,
     ...(memberRemedy(tx, record, backupOf) ??
       remedy(
+        !isMissing && Boolean(directory) && `if the folder ${directory} was replaced, put it back`,
         rivalsRemedy(tx, record),
         restoreRemedy(tx, volume, backupOf),
         olderCopiesRemedy(tx, [volume]),
