@@ -136,7 +136,7 @@ export function createFeatures(deps: FeatureDeps, { agents, local, networkProble
       return takeovers.around(request, deploy, signal);
     },
     lossesOnNodes: (...rollback) => nodeLosses.ofRollback(...rollback),
-    checkRestart: (services, signal) => checkFoldersBeforeRestart(services, folders, signal),
+    checkRestart: (services, signal) => checkFoldersBeforeRestart(services, { ...folders, lastBackups }, signal),
     askForChanges: (questions, signal) => askForChanges(questions, { store, clock, tunnels: tunnels.opener }, signal),
     checkUrls: (...wait) => proxy.sites.waits.check(...wait),
     traffic: () => proxy.sites.releases,

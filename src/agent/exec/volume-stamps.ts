@@ -30,6 +30,8 @@ export interface StampedVolume {
   readonly directory?: string | undefined;
   /** Whether that directory is known to be missing. */
   readonly isDirectoryGone?: boolean;
+  /** Whether a directory without data has taken its place. The stamp then has another id. */
+  readonly isDirectoryReplaced?: boolean;
 }
 
 /**

@@ -216,7 +216,7 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     await writeFiles(folder, clone);
     await shell(folder, `${deploy}; echo cat >uploads/photo; sleep 2; mv ${folder} ${folder}.old`);
     await writeFiles(folder, clone);
-    expect(await shell(folder, 'swarmctl stack restart gallery', 1)).toContain(`put ${folder}/uploads back`);
+    expect(await shell(folder, 'swarmctl stack restart gallery', 1)).toContain(`${folder}/uploads was replaced`);
     await shell(folder, `docker kill $(${containers})`);
     await eventually(async () =>
       expect(await shell(folder, 'swarmctl cluster doctor || true')).toContain(`${folder}/uploads was replaced`),

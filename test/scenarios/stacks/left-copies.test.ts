@@ -700,6 +700,14 @@ describe('a folder whose place a new clone has taken', () => {
     await run('data move shop_folder.uploads --to w2');
   });
 
+  it('is restarted only after the printed assignment', async () => {
+    const { swarm, run } = await cloned();
+    const assignment = 'data assign shop_folder.uploads --node m1';
+    expect(await swarm.run('stack restart shop')).toMatchObject({ code: 1, text: expect.stringContaining(assignment) });
+    await run(`${assignment} --yes --lose PRINTED`);
+    await run('stack restart shop');
+  });
+
   it('is used once a deployment has named that loss', async () => {
     const { swarm, run, directories } = await cloned();
     directories.delete('/srv/shop/uploads');

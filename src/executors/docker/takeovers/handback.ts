@@ -137,7 +137,8 @@ async function createPlaceholder(
 }
 
 async function checkInPlace({ volume, to }: Delivery, { volumes, signal }: HandbackDeps): Promise<void> {
-  if (!(await volumes.stamps.read(volume, signal)).isDirectoryGone) return;
+  const { isDirectoryGone, isDirectoryReplaced } = await volumes.stamps.read(volume, signal);
+  if (!isDirectoryGone && !isDirectoryReplaced) return;
   const harm = `${to.value} no longer has the files of volume ${volume}, and Compose would start without them`;
   throw refusal(`${harm}: put that folder back; or, if they may be lost, remove the stack without --to-compose`);
 }

@@ -67,7 +67,7 @@ describe.runIf(process.platform === 'linux')('a bound volume', () => {
     const { folder, stamps, idNow, replaceBy } = await begin();
     await replaceBy(CLONE);
     expect(await idNow()).not.toBe('first');
-    expect((await stamps.read('uploads', NEVER)).isDirectoryGone).toBe(true);
+    expect((await stamps.read('uploads', NEVER)).isDirectoryReplaced).toBe(true);
     rmSync(folder, { recursive: true });
     renameSync(`${folder}.old`, folder);
     expect(await idNow()).toBe('first');
@@ -93,7 +93,7 @@ describe.runIf(process.platform === 'linux')('a bound volume', () => {
     await replaceBy(CLONE);
     const accepted = await idNow();
     await startTask();
-    expect((await stamps.read('uploads', NEVER)).isDirectoryGone).toBeUndefined();
+    expect((await stamps.read('uploads', NEVER)).isDirectoryReplaced).toBeUndefined();
     write({ photo: 'dog' });
     expect(await idNow()).toBe(accepted);
   });

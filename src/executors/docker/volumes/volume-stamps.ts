@@ -54,7 +54,11 @@ export class EngineStamps implements Omit<VolumeStamps, 'usersOf'> {
     const isCurrent = stamp.id !== '' && stamp.movedTo === '';
     const isOtherDirectory = bound !== undefined && directoryBornMs !== undefined && bound.bornMs !== directoryBornMs;
     if (!isCurrent || !isOtherDirectory || (await hasData(bound.path, signal))) return { ...found, stamp };
-    return { ...found, isDirectoryGone: true, stamp: { ...stamp, id: hash('sha256', `${stamp.id} ${bound.bornMs}`) } };
+    return {
+      ...found,
+      isDirectoryReplaced: true,
+      stamp: { ...stamp, id: hash('sha256', `${stamp.id} ${bound.bornMs}`) },
+    };
   }
 
   /** For a task that may start: the directory that the volume has now is its own from now on, with the present id. */
