@@ -14,7 +14,7 @@ const IMPLEMENTATIONS = [
   'src/executors/docker/takeovers/compose-projects.ts',
   'src/executors/docker/takeovers/own-files.ts',
   'src/executors/docker/takeovers/saved-log.ts',
-  // `LocalVolumes`, `MountedFiles`, `NodeContainers` and `ContainerFiles`, for `data`
+  // `LocalVolumes`, `VolumeStamps`, `MountedFiles`, `NodeContainers` and `ContainerFiles`, for `data`
   'src/executors/docker/volumes/container-files.ts',
   'src/executors/docker/volumes/dropped-volumes.ts',
   'src/executors/docker/volumes/task-asides.ts',
@@ -22,6 +22,7 @@ const IMPLEMENTATIONS = [
   'src/executors/docker/volumes/local-volumes.ts',
   'src/executors/docker/volumes/mounted-files.ts',
   'src/executors/docker/volumes/node-containers.ts',
+  'src/executors/docker/volumes/volume-stamps.ts',
   // `Executor.inventory`, for `inventory`
   'src/executors/docker/inventory.ts',
   'src/executors/process/inventory.ts',
