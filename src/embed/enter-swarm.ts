@@ -8,11 +8,10 @@ import type { DaemonSettings } from '../daemon/settings.js';
 import type { World } from '../daemon/world.js';
 import { Mark } from '../daemon/mark.js';
 import type { SavedStart } from '../engine-api/cluster/state-file.js';
-import { ApiError, StateFile, type LocalNode } from '../engine-api/index.js';
+import { ApiError, StateFile, type LocalNode, type Resumption } from '../engine-api/index.js';
 import { DockerClient } from '../platform/index.js';
 import { addressesOf, freePort, savedAddresses, type Addresses } from './addresses.js';
 import { controlSocketOf } from './options.js';
-import { findsMajority } from './other-managers.js';
 import { Peer } from './peers/peer.js';
 import type { Seat } from './peers/seat.js';
 import { resumeNode } from './resume-node.js';
@@ -32,8 +31,10 @@ export interface Start {
 export async function enterSwarm(start: Start, signal: AbortSignal): Promise<void> {
   const { options, settings, world, local, current } = start;
   const directory = `${settings.stateDir}/${ENGINE_NODE_DIRECTORY}`;
-  const forced = await forceOnce(directory, options.forceNewCluster === true, world.deps);
-  await enter(start, directory, forced.forces, signal);
+  const unlocking = options.unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(options.unlockKey) };
+  const asked = { forceNewCluster: options.forceNewCluster === true, ...unlocking };
+  const forced = await forceOnce(directory, asked, world.deps, signal);
+  await enter(start, directory, { ...asked, forceNewCluster: forced.forces }, signal);
   const hasOthers = (current.node?.group()?.status().members.length ?? 0) > 1;
   if (forced.isLeftOn && hasOthers && local.status().state === 'pending') {
     throw refusal(
@@ -44,17 +45,12 @@ export async function enterSwarm(start: Start, signal: AbortSignal): Promise<voi
   await forced.noteSuccess();
 }
 
-async function enter(start: Start, directory: string, mayForce: boolean, signal: AbortSignal): Promise<void> {
+async function enter(start: Start, directory: string, resumption: Resumption, signal: AbortSignal): Promise<void> {
   const { options, world, local, current, seat } = start;
   const file = new StateFile(directory, world.deps);
   const saved = await file.load();
   if (saved === undefined) await checkNewNode(start, signal);
   else await saveGivenAddresses(saved, file, start);
-  const { unlockKey } = options;
-  const unlocking = unlockKey === undefined ? {} : { unlockKey: parseUnlockKey(unlockKey) };
-  // Managers that still run would follow the forced one, and drop all that it has missed.
-  const forceNewCluster = mayForce && !(await findsMajority(directory, unlocking, world.deps, signal));
-  const resumption = { forceNewCluster, ...unlocking };
   if (seat !== undefined) {
     const create = () => startNewNode(start, seat.addresses, signal);
     const deps = { ...world.deps, local, current, create, ask: seat.ask };

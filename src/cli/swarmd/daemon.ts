@@ -73,7 +73,7 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
     const restored = await restoreFromFlags(flags, world, signal);
     await importFromFlags(flags, nodeDirectory(flags), resumption(flags).unlockKey, world, signal).catch(withRemedy);
     await checkForcedState(flags, nodeDirectory(flags), world.deps.disk);
-    const start = { ...flags, forceNewCluster: await isForced(flags, observation.ready, world) };
+    const start = { ...flags, forceNewCluster: await isForced(flags, observation.ready, world, signal) };
     if (flags.engineApi === undefined)
       await runNode(start, restored?.unlockKey, withLinks(world, dashboard), observation, signal);
     else await runWithEngineApi(start, flags.engineApi, withLinks(world, dashboard), observation, signal);
@@ -89,9 +89,15 @@ export async function runDaemon(given: DaemonFlags): Promise<number> {
   }
 }
 
-/** Whether this start forces a new cluster. A unit cannot answer a refusal, so a flag that was left on is only logged. */
-async function isForced(flags: DaemonFlags, ready: Promise<void>, { deps }: World): Promise<boolean> {
-  const forced = await forceOnce(nodeDirectory(flags), flags.forceNewCluster === true, deps);
+/** Whether this start forces a new cluster. A unit cannot answer a refusal, so a needless flag is only logged. */
+async function isForced(
+  flags: DaemonFlags,
+  ready: Promise<void>,
+  { deps }: World,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const forced = await forceOnce(nodeDirectory(flags), resumption(flags), deps, signal);
+  if (forced.isNeedless) deps.log.warn({}, 'a majority of the managers runs, so --force-new-cluster has no effect');
   if (forced.isLeftOn)
     deps.log.warn({}, `an earlier start has used --force-new-cluster: to use it again, remove ${forced.markPath}`);
   ready

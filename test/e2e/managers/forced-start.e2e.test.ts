@@ -8,10 +8,10 @@ import { Swarmd } from '../../support/lab/swarmd.js';
 import { eventually } from '../../support/networks/probes.js';
 import { requires } from '../../support/runner/requirements.js';
 
-requires({})('--force-new-cluster that stays in a unit', () => {
+requires({})('--force-new-cluster beside running managers', () => {
   const lab = useLab();
 
-  it('erases nothing that later managers have accepted', async () => {
+  it.for(['has stayed in a unit', 'is added needlessly'])('erases nothing if it %s', async (cause) => {
     const address = `127.0.0.1:${await freePort()}`;
     const options = { name: 'alpha', directory: lab.makeDirectory(), engineApi: false };
     const [plain, forced] = [[], ['--force-new-cluster']].map(
@@ -20,8 +20,9 @@ requires({})('--force-new-cluster that stays in a unit', () => {
     for (const { program } of [plain, forced]) lab.keep(program);
     await plain.start();
     await plain.stop();
-    await forced.start();
-    const token = /SWMTKN-\S+/.exec(await swarmctl(forced, words('cluster join-token manager')))?.[0] ?? '';
+    const first = cause === 'has stayed in a unit' ? forced : plain;
+    await first.start();
+    const token = /SWMTKN-\S+/.exec(await swarmctl(first, words('cluster join-token manager')))?.[0] ?? '';
     const join = async (name: string): Promise<Swarmd> => {
       const args = words(
         `--join-addr ${address} --join-token ${token} --listen-remote-api 127.0.0.1:${await freePort()}`,
@@ -32,7 +33,7 @@ requires({})('--force-new-cluster that stays in a unit', () => {
     };
     const other = await join('beta');
     await join('gamma');
-    await forced.stop();
+    await first.stop();
     await eventually(async () => {
       await swarmctl(other, words('service create --name meanwhile --image none --replicas 0'));
     });

@@ -8,16 +8,16 @@ import { dialManager } from '../rpc/index.js';
 /** Enough for a TLS handshake with a busy manager. */
 const ANSWER_TIMEOUT_MS = 5 * SECOND_MS;
 
-type Deps = Pick<NodeDeps, 'disk' | 'clock' | 'random' | 'network' | 'crypto'>;
+export type AskingDeps = Pick<NodeDeps, 'disk' | 'clock' | 'random' | 'network' | 'crypto'>;
 
 /**
  * Whether the stopped node in `directory` would make a majority with those of its managers that run now. It asks those
- * that the directory names, because `peers` may leave some out.
+ * that the directory names, because the options may leave some out.
  */
 export async function findsMajority(
   directory: string,
   unlocking: Pick<Resumption, 'unlockKey'>,
-  deps: Deps,
+  deps: AskingDeps,
   signal: AbortSignal,
 ): Promise<boolean> {
   const identity = await identityIn(directory, unlocking, deps);
@@ -39,7 +39,7 @@ export async function findsMajority(
 async function identityIn(
   directory: string,
   unlocking: Pick<Resumption, 'unlockKey'>,
-  deps: Deps,
+  deps: AskingDeps,
 ): Promise<SecurityConfig | undefined> {
   const keyFiles = new KeyFiles({ directory: `${directory}/certificates`, ...unlocking }, deps);
   try {
