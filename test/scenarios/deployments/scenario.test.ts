@@ -22,6 +22,7 @@ describe('two users who deploy, interrupt and roll back at once', () => {
     ['hear that the swarm may go on if its leader is lost after it has accepted', 610_540],
     ['are warned of a left-over service that waits for a replaced migration', 610_619],
     ['move a port to a service of a later part', 610_720],
+    ['hear that the stack is back only when a service that rolls itself back runs', 9_820_036],
   ])('%s', async (_, seed) => {
     const { judged } = await runDeployments({ seed, tailLines });
     expect(judged.get('calm: a sound file is deployed')).toBeGreaterThan(0);

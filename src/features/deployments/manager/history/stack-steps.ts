@@ -1,8 +1,11 @@
 import {
   create,
+  DeployedService_Change,
   Deployment_Origin,
   hasFailed,
+  hasRolledItselfBack,
   isJob,
+  isUpdating,
   nameOf,
   Release_Step,
   taskReason,
@@ -26,7 +29,13 @@ import { STACK_ROLLBACK_REASON } from '../../../start-order/model/index.js';
 import type { RollbackDeps } from '../deps.js';
 import { latestOf, storeLatest, trimDeployments } from './deployment-records.js';
 import { withoutLosses } from './lossless-rollback.js';
-import { withServiceUpdates, withFailuresHandled, hasUnhandledFailure, nextDeployment } from './stack-deployments.js';
+import {
+  deployedService,
+  withServiceUpdates,
+  withFailuresHandled,
+  hasUnhandledFailure,
+  nextDeployment,
+} from './stack-deployments.js';
 import {
   goesBackByDefault,
   isOnlyData,
@@ -201,8 +210,12 @@ export function rollBackFailedUpdate(
   const services = servicesOfStack(tx, stack);
   const opened = nextDeployment(latest, Deployment_Origin.AUTOMATIC_ROLLBACK, nowMs);
   const why = [whyFailed(view, name), ...switches].join('; ');
+  // The stack is not back before the services that are rolling themselves back.
+  const returning = services
+    .filter((service) => hasRolledItselfBack(service) && isUpdating(service))
+    .map((service) => deployedService(service, DeployedService_Change.UNCHANGED));
   storeLatest(tx, deps.random, {
-    ...withServiceUpdates(tx, opened, { services, nowMs, isSingleRequest: true }),
+    ...withServiceUpdates(tx, { ...opened, services: returning }, { services, nowMs, isSingleRequest: true }),
     ...undoTarget(tx, stack, services, nowMs),
     wentBack: create(WentBackSchema, { ...wentBack, why }),
   });
