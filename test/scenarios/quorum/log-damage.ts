@@ -1,5 +1,6 @@
 import { NodeRole } from '../../../src/api/index.js';
 import { errorText, NEVER, randomInt, SILENT_LOGGER } from '../../../src/base/index.js';
+import { nodeRemoved } from '../../../src/manager/index.js';
 import { recoverManager } from '../../../src/node/recover.js';
 import { SIM_AEAD } from '../../../src/sim/aead.js';
 import type { SimCluster } from '../../../src/sim/cluster.js';
@@ -158,7 +159,8 @@ export class LogDamage {
       const memberId = life?.node.group()?.status().memberId;
       if (this.#retired.has(memberId ?? 0n)) throw new Error(`${name} is member ${memberId} again, without its log`);
       if (memberId !== undefined && !this.#restored.has(machine)) this.#open.delete(machine);
-      if (life?.node.view().refusal === undefined) continue;
+      const refusal = life?.node.view().refusal;
+      if (life === undefined || refusal === undefined || refusal === nodeRemoved().message) continue;
       if (!this.#open.has(machine)) throw new Error(`${name} refuses a log that nobody has damaged`);
       if (!this.#busy.has(life) && this.#random.float() < COMMAND_SHARE) void this.#command(machine, life);
     }
