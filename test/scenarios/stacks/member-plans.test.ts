@@ -145,6 +145,14 @@ describe('a group of three', () => {
     await swarm.succeed('service scale shop_db=0 --yes --lose none');
   });
 
+  it.for(['w2', 'w3'])('may shrink by the replica that is missing, if %s is down', async (node) => {
+    const swarm = await new ComposeSwarm().start(['m1', 'w2', 'w3']);
+    await swarm.succeed(`${deployment(swarm, '1', { db: 3 })} --yes`);
+    swarm.cluster.crash(swarm.machine(node), 'machine');
+    await swarm.cluster.step(60_000);
+    await swarm.succeed('service scale shop_db=2 --yes --lose none');
+  });
+
   it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);

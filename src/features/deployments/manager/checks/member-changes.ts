@@ -12,10 +12,11 @@ import {
   type Task,
 } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
+import { hasVolumeForEachSlot } from '../../../../manager/orchestrator/slot-order.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
 import { lossOfKind } from '../../../../specs/losses.js';
 import { takesTasksFromGroup } from '../../../../specs/member-departures.js';
-import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
+import { membersWith, type Member, type SwarmObjects } from '../../../../specs/member-health.js';
 import { isRunning } from '../../../../specs/member-rule.js';
 import { sameVersion } from '../../../../specs/member-versions.js';
 import { failureOn } from '../../../../specs/member-waits.js';
@@ -98,7 +99,7 @@ function forgottenFailure(change: Change, leaving: Service): readonly Problem[] 
 
 /**
  * The groups that would be left without a healthy majority of their present members, each with one of its services.
- * @param keptOf how many replicas stay of a service that shrinks. They are those with the lowest slots.
+ * @param keptOf how many replicas stay of a service that shrinks.
  */
 export function lostMajorities(
   shrunk: readonly Service[],
@@ -112,10 +113,9 @@ export function lostMajorities(
   return [...groups.values()].flatMap(([first]) => {
     if (first === undefined) return [];
     const members = membersWith(first, swarm);
-    const staying = members.filter(({ service, slot }) => {
-      const lower = members.filter((other) => other.service.id === service.id && other.slot < slot);
-      return !shrunk.some(({ id }) => id === service.id) || lower.length < keptOf(service);
-    });
+    const staying = [...Map.groupBy(members, ({ service }) => service)].flatMap(([service, own]) =>
+      shrunk.some(({ id }) => id === service.id) ? inOrderOfKeeping(own, service).slice(0, keptOf(service)) : own,
+    );
     const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
     if (stopping.length === 0 || staying.filter(isRunning).length > members.length / 2) return [];
     const group = memberOf(first) ?? '';
@@ -128,6 +128,12 @@ export function lostMajorities(
       loss: lossOfKind(DataLoss_Kind.OUTAGE, `${group}.majority`, text, `to avoid an outage, ${remedy}`),
     };
   });
+}
+
+/** As the orchestrator scales down: by slot if each has its own volume, and otherwise those that work first. */
+function inOrderOfKeeping(members: readonly Member[], service: Service): readonly Member[] {
+  const bySlot = members.toSorted((a, b) => Number(a.slot - b.slot));
+  return hasVolumeForEachSlot(service) ? bySlot : bySlot.sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)));
 }
 
 function swarmBefore({ before, facts, tx }: Change): SwarmObjects {
