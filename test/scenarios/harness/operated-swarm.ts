@@ -10,6 +10,7 @@ const SCRIPTS: Readonly<Record<string, SimScript>> = {
   crash: { runMs: 300, exitCode: 3 },
   late: { runMs: 8_000, exitCode: 4 },
   seldom: { runMs: 45_000, exitCode: 5 },
+  quits: { runMs: 45_000, exitCode: 0 },
   cut: { runMs: 45_000, exitCode: 255 },
   ends: { runMs: 300, exitCode: 0 },
   missing: { prepareError: 'no such image' },

@@ -18,6 +18,10 @@ describe('the findings of a service', () => {
       'critical: web does not run: it ended with exit code 3; its restart attempts are used up (at most 2)',
     ],
     ['--image seldom', 'warning: tasks of web keep failing: it ended with exit code 5'],
+    [
+      '--image quits --label com.swarmkit.member-of=db',
+      'warning: tasks of web keep failing: it ended with exit code 0',
+    ],
     [`--image sound ${NOWHERE}`, `critical: web does not run: ${NO_NODE}`],
     [`--image sound ${NOWHERE} --mode global`, 'warning: web runs on no node: no active node meets its constraints'],
     [`--image ends ${NOWHERE} --mode replicated-job`, `warning: job web cannot be scheduled: ${NO_NODE}`],

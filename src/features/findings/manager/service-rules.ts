@@ -36,7 +36,7 @@ import { memberInTheWay } from '../../../specs/member-waits.js';
 import { MEMBER_OF_LABEL, movedFrom } from '../../../specs/labels.js';
 import { memberOf } from '../../../specs/members.js';
 import { lackWords, needsOf } from '../../../specs/needs.js';
-import { isLive, replicaKey, sampleOf, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
+import { hasEndedItself, isLive, replicaKey, sampleOf, THRESHOLDS, type Replica } from '../../../specs/replicas.js';
 import { roomForTasks, taskCapacity } from '../../../specs/task-capacity.js';
 import { sameProgram } from '../../../specs/task-dirty.js';
 import {
@@ -255,11 +255,13 @@ function isStarting(replica: Replica | undefined, nowMs: number): boolean {
 
 function failing(facts: ServiceFacts): Problem | undefined {
   const { service, replicas, nowMs } = facts;
-  if (!facts.tasks.some(hasFailed)) return undefined;
+  // Other services may exit in order to be restarted, but a member's group misses it meanwhile.
+  const isFailure = memberOf(service) === undefined ? hasFailed : hasEndedItself;
+  if (!facts.tasks.some(isFailure)) return undefined;
   const open = [...replicas.values()].filter(({ tasks }) =>
     tasks.some((task) => isRunnable(task) && !isComplete(task)),
   );
-  const all = latestFirst(open.flatMap((replica) => sinceReplacement(replica, facts)).filter(hasFailed));
+  const all = latestFirst(open.flatMap((replica) => sinceReplacement(replica, facts)).filter(isFailure));
   const lastMs = all[0] === undefined ? 0 : statusMs(all[0]);
   const failures = all.filter((task) => lastMs - statusMs(task) < FAILURES_WITHIN_MS);
   const first = failures.at(-1);
