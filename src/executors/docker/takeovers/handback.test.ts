@@ -230,9 +230,9 @@ it('hands a folder back in place beside a container that writes to it by its pat
   expect([read(folder), volumeFiles()]).toEqual([EARLIER, {}]);
 });
 
-it('does not hand back a folder whose place a new clone has taken', async () => {
+it.for(['isDirectoryGone', 'isDirectoryReplaced'])('does not hand back a folder whose volume says %s', async (flag) => {
   const { folder, volumes, run } = begin();
-  volumes.stamps.read = async () => ({ isDirectoryGone: true });
+  volumes.stamps.read = async () => ({ [flag]: true });
   const deliveries: Order['deliveries'] = [
     { volume: VOLUME, to: { case: 'directory', value: folder }, isInPlace: true },
   ];

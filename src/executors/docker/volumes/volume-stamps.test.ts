@@ -105,10 +105,18 @@ describe.runIf(process.platform === 'linux')('a bound volume', () => {
     expect(await idNow()).toBe('first');
   });
 
-  it('is protected from the next start on if an earlier release has stamped it', async () => {
-    const { root, idNow, replaceBy, startTask } = await begin();
+  it('does not take a new clone for its folder when it becomes the current copy again', async () => {
+    const { stamps, idNow, replaceBy } = await begin();
+    await stamps.write('uploads', { id: 'first', movedTo: 'w2' }, NEVER);
+    await replaceBy(CLONE);
+    await stamps.write('uploads', { id: 'first', movedTo: '' }, NEVER);
+    expect(await idNow()).not.toBe('first');
+  });
+
+  it('is protected too if an earlier release has stamped it', async () => {
+    const { root, folder, idNow, replaceBy } = await begin();
     writeFileSync(`${root}/swarmkit-stamp.json`, '{"id":"first","movedTo":""}');
-    await startTask();
+    rmSync(`${folder}/photo`);
     expect(await idNow()).toBe('first');
     await replaceBy(CLONE);
     expect(await idNow()).not.toBe('first');

@@ -22,7 +22,7 @@ type InspectedVolume = Readonly<
 
 interface StampFile {
   readonly stamp: Stamp;
-  /** The birth time of the bound directory when the stamp was written. Earlier releases did not note it. */
+  /** The birth time of the bound directory to which the id belongs. Without it, that one is older than the file. */
   readonly directoryBornMs?: number | undefined;
 }
 
@@ -52,8 +52,10 @@ export class EngineStamps implements Omit<VolumeStamps, 'usersOf'> {
     if (file === undefined) return found;
     const { stamp, directoryBornMs } = file;
     const isCurrent = stamp.id !== '' && stamp.movedTo === '';
-    const isOtherDirectory = bound !== undefined && directoryBornMs !== undefined && bound.bornMs !== directoryBornMs;
-    if (!isCurrent || !isOtherDirectory || (await hasData(bound.path, signal))) return { ...found, stamp };
+    if (!isCurrent || path === undefined || bound === undefined) return { ...found, stamp };
+    const isOtherDirectory =
+      directoryBornMs === undefined ? bound.bornMs > (await stat(path)).mtimeMs : bound.bornMs !== directoryBornMs;
+    if (!isOtherDirectory || (await hasData(bound.path, signal))) return { ...found, stamp };
     return {
       ...found,
       isDirectoryReplaced: true,
@@ -64,15 +66,22 @@ export class EngineStamps implements Omit<VolumeStamps, 'usersOf'> {
   /** For a task that may start: the directory that the volume has now is its own from now on, with the present id. */
   async adoptDirectory(name: string, signal: AbortSignal): Promise<void> {
     const { path, bound } = await this.#find(name, signal);
-    if (bound === undefined || (await this.#readFile(path))?.directoryBornMs === bound.bornMs) return;
+    if (path === undefined || bound === undefined) return;
+    if ((await this.#readFile(path))?.directoryBornMs === bound.bornMs) return;
     const { stamp } = await this.read(name, signal);
-    if (stamp?.id) await this.write(name, stamp, signal);
+    if (stamp?.id) await this.#writeFile(path, { stamp, directoryBornMs: bound.bornMs });
   }
 
   async write(name: string, stamp: Stamp, signal: AbortSignal): Promise<void> {
     const { path, bound } = await this.#find(name, signal);
     if (path === undefined) return;
-    const content = JSON.stringify({ ...stamp, directoryBornMs: bound?.bornMs });
+    const old = await this.#readFile(path);
+    const keptMs = old?.stamp.id === stamp.id ? old.directoryBornMs : undefined;
+    await this.#writeFile(path, { stamp, directoryBornMs: keptMs ?? bound?.bornMs });
+  }
+
+  async #writeFile(path: string, { stamp, directoryBornMs }: StampFile): Promise<void> {
+    const content = JSON.stringify({ ...stamp, directoryBornMs });
     await this.#disk.writeFileAtomic(path, Buffer.from(content), 0o600);
     // The engine does not sync a new volume, and one that a power cut takes back would count as removed.
     await this.#disk.syncDirectory(dirname(dirname(path)));
