@@ -17,7 +17,7 @@ export type FindingCode =
   | 'image-unsupplied' | 'login-not-renewed' | 'user-expires' | 'users-unserved' | 'alert-undelivered' | 'more-findings'
   | 'data-elsewhere' | 'data-unpinned' | 'data-left-behind' | 'data-overlap' | 'data-missing' | 'data-made-anew'
   | 'data-outdated' | 'data-node-rejoined' | 'data-node-removed' | 'data-standby' | 'data-stranded' | 'data-two-stacks'
-  | 'data-old-copy-in-use' | 'data-newer-copy'
+  | 'data-old-copy-in-use' | 'data-newer-copy' | 'data-left-folder-written'
   | 'data-second-server' | 'data-two-writers' | 'data-unsettled' | 'backup-failed' | 'backup-overdue' | 'backup-missing'
   | 'swarm-backup-failed' | 'swarm-backup-overdue' | 'repository-check-failed' | 'database-without-backup'
   | 'backup-test-failed' | 'repository-prune-failed' | 'uploads-without-backup' | 'backup-pending' | 'backup-test-overdue'

@@ -127,6 +127,21 @@ it('warns once of a folder that was written to after a move', async () => {
   expect(said).not.toContain('stays there unused');
 });
 
+it('finds a folder that its host writes to after a move, until that is dismissed', async () => {
+  const { swarm } = await begin();
+  const doctorAfter = async (minutes: number) => {
+    await swarm.cluster.step(minutes * 60_000);
+    return (await swarm.run('cluster doctor --verbose')).text.replaceAll(/\s+/g, ' ');
+  };
+  await swarm.succeed('data move shop_folder.conf --to w3 --yes');
+  expect(await doctorAfter(6)).not.toContain('something has written');
+  swarm.files('w2', `${SERVER_DIRECTORY}/conf`)?.push('by cron');
+  const said = await doctorAfter(6);
+  expect(said).toContain(`something has written to ${SERVER_DIRECTORY}/conf on w2 since its files moved to w3`);
+  await swarm.succeed(`cluster dismiss ${/data-folder:\S+/.exec(said)?.[0]}`);
+  expect(await doctorAfter(6)).not.toContain('something has written');
+});
+
 it('warns before it asks if the server no longer has the project', async () => {
   const { swarm, volumesOn } = await begin();
   const plan = async () => (await swarm.run('stack rm shop --to-compose')).text;

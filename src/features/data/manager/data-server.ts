@@ -30,6 +30,7 @@ import { planDrain } from './drain-plan.js';
 import { ExistingVolumes } from './existing-volumes.js';
 import { ExternalVolumes } from './external-volumes.js';
 import { DataKeeper } from './keeper.js';
+import { watchLeftFolders } from './left-folders.js';
 import { DataListing } from './listing.js';
 import { Move, type MoveReports, type MoveResult } from './move.js';
 import { memberAdvice } from './node-remedy.js';
@@ -90,6 +91,7 @@ export class DataServer implements Component {
         (inner) => this.#listing.run(inner),
         (inner) => this.#copies.run(inner),
         (inner) => this.#standbys.run(inner),
+        (inner) => watchLeftFolders(this.#deps, inner),
       ]);
     } catch (error) {
       if (!signal.aborted) throw error;

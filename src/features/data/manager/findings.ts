@@ -39,6 +39,7 @@ import {
 } from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
 import { newerCopyFindings } from './copy-findings.js';
+import { leftFolderFindings } from './left-folders.js';
 import { membersOn } from './member-remedy.js';
 import { remedyForNode } from './node-remedy.js';
 import { plainServerFindings } from './plain-servers.js';
@@ -82,6 +83,7 @@ export function dataFindings(tx: ReadTransaction, nowMs: number, backupOf: LastB
         troubleFinding(tx, record, { users, backupOf }, nowMs),
         copyFinding(record, users),
         ...newerCopyFindings(tx, record, nowMs),
+        ...leftFolderFindings(tx, record),
         unsettledFinding(tx, record, nowMs),
       ])
       .filter((finding) => finding !== undefined),
