@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 
+import { printedIds } from '../../../src/cli/swarmctl/losses.test-helper.js';
 import type { Snapshot } from '../../../src/features/backups/model/index.js';
 import {
   BUSY_DATABASES,
@@ -109,7 +110,15 @@ requires(BUSY_DATABASES)('backups of databases that are being written to', () =>
     it("takes PostgreSQL's files while they fit, and its dump after the password has changed", LONG, async () => {
       const ask = `docker exec ${databaseOf('post')} sh -c 'PGPASSWORD=$POSTGRES_PASSWORD psql -h 127.0.0.1 -Atc "SELECT count(*), sum(amount) FROM accounts"'`;
       expect(await host.run('swarmctl data restore post_data --test')).toContain('has started on these files');
-      await host.deploy('post', postgresWith('new'), { ...LABELS, 'com.swarmkit.backup.pause': '1ms' });
+      const refusal = await host.deploy(
+        'post',
+        postgresWith('new'),
+        { ...LABELS, 'com.swarmkit.backup.pause': '1ms' },
+        1,
+      );
+      await host.run(
+        `cd post; DOCKER_HOST=unix://${host.swarmd.socketPath} swarmctl stack deploy post --yes --lose ${printedIds(refusal)}`,
+      );
       expect(await host.run('swarmctl data restore post_data --yes --method files')).toContain(
         'keep the earlier passwords',
       );

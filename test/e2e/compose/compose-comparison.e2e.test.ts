@@ -1,3 +1,5 @@
+import { mkdir } from 'node:fs/promises';
+
 import { beforeAll, describe, expect, it } from 'vitest';
 
 import { keysMissingFrom } from '../../../src/features/compose/model/keys.js';
@@ -97,6 +99,8 @@ requires({ ...MACHINES, newestClients: true, compose5: true })('a project under 
         const cases = Object.values(FOLDER_CASES);
         const remote = await projectOf('swarm', cases);
         outputOf(await remote.docker(`context create far --docker host=unix://${host.swarmd.socketPath}`), 0);
+        expect(outputOf(await remote.deploy('--context far --yes'), 1)).toMatch(/\.\/absent: .* create it/);
+        await mkdir(`${remote.setting.directory}/absent`);
         outputOf(await remote.deploy('--context far --yes'), 0);
         for (const tried of cases) await shows(remote, tried, ({ is }) => is);
       });

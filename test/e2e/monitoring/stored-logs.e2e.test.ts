@@ -127,11 +127,10 @@ requires({ ...MACHINES, newestClients: true, browser: true })('stored logs', () 
     await page.getByLabel('From', { exact: true }).fill('');
     await page.getByLabel('Text', { exact: true }).fill('v0');
     await page.getByRole('button', { name: 'Search' }).click();
-    await shows((await logs('--grep v0')).slice(-500));
-    const earlier = page.getByRole('link', { name: 'Show earlier lines' });
-    const query = new URLSearchParams((await earlier.getAttribute('href')) ?? '');
-    await earlier.click();
-    await shows((await logs(`--grep v0 --until ${query.get('until')}`)).slice(-500));
+    const all = await logs('--grep v0');
+    await shows(all.slice(-500));
+    await page.getByRole('link', { name: 'Show earlier lines' }).click();
+    await shows(all.slice(-1000, -500));
   });
 
   it('are deleted with the volumes', async () => {
