@@ -114,6 +114,6 @@ function hasKeptVolume({ spec }: Task): boolean {
   return keptMountsOf(spec).length > 0;
 }
 
-export function hasVolumeForEachSlot({ spec }: Service): boolean {
+function hasVolumeForEachSlot({ spec }: Service): boolean {
   return containerOfSpec(spec?.task)?.mounts.some(({ source }) => source.includes('.Task.Slot')) === true;
 }

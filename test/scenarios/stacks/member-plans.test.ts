@@ -153,6 +153,37 @@ describe('a group of three', () => {
     await swarm.succeed('service scale shop_db=2 --yes --lose none');
   });
 
+  it('may not shrink if the replica that stays with the volume is the one that is missing', async () => {
+    const swarm = await new ComposeSwarm().start(['m1', 'w2', 'w3']);
+    const withVolume = (replicas: number): string => {
+      const volumes = [{ type: 'volume', source: 'files', target: '/files' } as const];
+      const labels = { 'com.swarmkit.member-of': 'db' };
+      const db = {
+        image: 'member:1',
+        restart: 'always',
+        healthcheck: { test: ['CMD', 'true'] },
+        volumes,
+        deploy: { replicas, labels, placement: { max_replicas_per_node: 1 } },
+      };
+      const file = swarm.checkOut({ file: { services: { db }, volumes: { files: {} } }, tracked: [] });
+      return `stack deploy shop --file ${file} --yes`;
+    };
+    await swarm.succeed(withVolume(1));
+    const homeId = runningTasks(swarm)[0]?.nodeId;
+    const { text } = await swarm.run(withVolume(3));
+    await swarm.succeed(`${withVolume(3)} ${/--lose \S+/.exec(text)?.[0]}`);
+    // An earlier crash would roll the deployment back.
+    await swarm.cluster.step(150_000);
+    const atHome = runningTasks(swarm).find(({ nodeId }) => nodeId === homeId);
+    swarm.script = ({ slot }) => (slot === atHome?.slot ? { unhealthy: true } : {});
+    for (const machine of swarm.cluster.machines.values())
+      if (machine.nodeId === atHome?.nodeId) machine.executor.crash(atHome.id, 1);
+    await swarm.cluster.step(60_000);
+    expect((await swarm.run('service scale shop_db=2 --detach --yes --lose none')).text).toContain(
+      '--lose db.majority@',
+    );
+  });
+
   it('is refused if --prune takes its majority', async () => {
     const swarm = await deployed();
     const plan = (names: readonly string[]) => swarm.succeed(`${groupDeployment(swarm, { names })} --prune --plan`);

@@ -3,6 +3,7 @@ import {
   DataLoss_Kind,
   hasHealthCheck,
   isPaused,
+  isRunnable,
   nameOf,
   serviceNetworks,
   shareNetwork,
@@ -12,16 +13,18 @@ import {
   type Task,
 } from '../../../../api/index.js';
 import { listOf } from '../../../../base/index.js';
-import { hasVolumeForEachSlot } from '../../../../manager/orchestrator/slot-order.js';
+import { inOrderOfKeeping } from '../../../../manager/orchestrator/slot-order.js';
+import { groupTasks } from '../../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
 import { lossOfKind } from '../../../../specs/losses.js';
 import { takesTasksFromGroup } from '../../../../specs/member-departures.js';
-import { membersWith, type Member, type SwarmObjects } from '../../../../specs/member-health.js';
+import { membersWith, type SwarmObjects } from '../../../../specs/member-health.js';
 import { isRunning } from '../../../../specs/member-rule.js';
 import { sameVersion } from '../../../../specs/member-versions.js';
 import { failureOn } from '../../../../specs/member-waits.js';
 import { fellowMembers, isScaledToZero, memberCount, memberKeyOf, memberOf } from '../../../../specs/members.js';
 import { by } from '../../../../store/index.js';
+import { firstNodeOf } from '../../../data/model/index.js';
 import { problemWith, writtenServices, type Change, type Problem } from './change.js';
 
 type Networks = ReturnType<typeof serviceNetworks>;
@@ -65,7 +68,8 @@ export function removedMembers(change: Change): readonly Problem[] {
     return next === undefined || isScaledToZero(next) ? 0 : memberCount(next);
   };
   const shrunk = leaving.filter((service) => !isScaledToZero(service) && keptOf(service) < memberCount(service));
-  const majorities = lostMajorities(shrunk, swarmBefore(change), keptOf).filter(({ service }) =>
+  const keptSlotsOf = (service: Service): readonly bigint[] => slotsToKeep(change, service).slice(0, keptOf(service));
+  const majorities = lostMajorities(shrunk, swarmBefore(change), keptSlotsOf).filter(({ service }) =>
     [service, ...fellowMembers(service, change.after)].some((one) => keptOf(one) > 0),
   );
   return [
@@ -99,12 +103,12 @@ function forgottenFailure(change: Change, leaving: Service): readonly Problem[] 
 
 /**
  * The groups that would be left without a healthy majority of their present members, each with one of its services.
- * @param keptOf how many replicas stay of a service that shrinks.
+ * @param keptSlotsOf the replicas that stay of a service that shrinks.
  */
 export function lostMajorities(
   shrunk: readonly Service[],
   swarm: SwarmObjects,
-  keptOf: (service: Service) => number = () => 0,
+  keptSlotsOf: (service: Service) => readonly bigint[] = () => [],
 ): readonly { readonly service: Service; readonly loss: DataLoss }[] {
   const groups = Map.groupBy(
     shrunk.filter((service) => memberOf(service) !== undefined),
@@ -113,8 +117,8 @@ export function lostMajorities(
   return [...groups.values()].flatMap(([first]) => {
     if (first === undefined) return [];
     const members = membersWith(first, swarm);
-    const staying = [...Map.groupBy(members, ({ service }) => service)].flatMap(([service, own]) =>
-      shrunk.some(({ id }) => id === service.id) ? inOrderOfKeeping(own, service).slice(0, keptOf(service)) : own,
+    const staying = members.filter(
+      ({ service, slot }) => shrunk.every(({ id }) => id !== service.id) || keptSlotsOf(service).includes(slot),
     );
     const stopping = members.filter((member) => isRunning(member) && !staying.includes(member));
     if (stopping.length === 0 || staying.filter(isRunning).length > members.length / 2) return [];
@@ -130,10 +134,13 @@ export function lostMajorities(
   });
 }
 
-/** As the orchestrator scales down: by slot if each has its own volume, and otherwise those that work first. */
-function inOrderOfKeeping(members: readonly Member[], service: Service): readonly Member[] {
-  const bySlot = members.toSorted((a, b) => Number(a.slot - b.slot));
-  return hasVolumeForEachSlot(service) ? bySlot : bySlot.sort((a, b) => Number(isRunning(b)) - Number(isRunning(a)));
+/** In the orchestrator's order. The time only ranks replicas that run, which all count the same for a majority. */
+function slotsToKeep(change: Change, service: Service): readonly bigint[] {
+  const { tx, nowMs = 0 } = change;
+  const tasks = swarmBefore(change).tasksOf(service.id);
+  const slots = groupTasks(tasks.filter(isRunnable), ({ slot }) => slot);
+  const [nodeOf, firstNode] = [(id: string) => tx.get('node', id), () => firstNodeOf(tx, service)];
+  return inOrderOfKeeping(slots.values(), { service, tasks, nodeOf, firstNode, nowMs }).map(([{ slot }]) => slot);
 }
 
 function swarmBefore({ before, facts, tx }: Change): SwarmObjects {
