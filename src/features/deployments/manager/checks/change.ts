@@ -22,6 +22,8 @@ export type ChangeKind = 'deployment' | 'stack rollback' | 'update' | 'rollback'
 /** A change of services as the checks see it: what runs now, and what will run. */
 export interface Change {
   readonly kind: ChangeKind;
+  /** Whether the swarm makes the change by itself. */
+  readonly isAutomatic?: boolean;
   /** The stack whose services change. Undefined if the change is about a service that is in no stack. */
   readonly stack: string | undefined;
   /** The services that change and their `neighbours.ts`, before and after the change. No check reads all services. */

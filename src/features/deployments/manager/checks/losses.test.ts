@@ -1,6 +1,13 @@
 import { describe, expect, it } from 'vitest';
 
-import { create, Mount_Type, NAMESPACE_LABEL, ServiceSchema, type Service } from '../../../../api/index.js';
+import {
+  create,
+  Mount_Type,
+  NAMESPACE_LABEL,
+  PortConfig_PublishMode,
+  ServiceSchema,
+  type Service,
+} from '../../../../api/index.js';
 import { SimClock } from '../../../../sim/index.js';
 import { lossIds } from '../../../../specs/losses.js';
 import { MemoryStore } from '../../../../store/index.js';
@@ -19,9 +26,10 @@ interface Settings {
   readonly args?: string[];
   readonly volume?: string;
   readonly hasSecret?: boolean;
+  readonly port?: PortConfig_PublishMode;
 }
 
-function service({ name = 'web', labels, volume, hasSecret, ...container }: Settings): Service {
+function service({ name = 'web', labels, volume, hasSecret, port, ...container }: Settings): Service {
   const [source, target = '/files'] = volume?.split(':') ?? [];
   const mounts = source === undefined ? [] : [{ type: Mount_Type.VOLUME, source, target }];
   const secrets = hasSecret === true ? [{ secretName: 'key' }] : [];
@@ -30,6 +38,7 @@ function service({ name = 'web', labels, volume, hasSecret, ...container }: Sett
     spec: {
       annotations: { name, labels: { ...labels, [NAMESPACE_LABEL]: 'shop' } },
       mode: { case: 'replicated', value: { replicas: 1n } },
+      endpoint: { ports: port === undefined ? [] : [{ targetPort: 6379, publishedPort: 6379, publishMode: port }] },
       task: { runtime: { case: 'container', value: { image: 'web:1', ...container, mounts, secrets } } },
     },
   });
@@ -116,6 +125,24 @@ describe('nothing is lost with', () => {
   it('the rollback of a release that has added a domain and a password, unless that protects a database', () => {
     expect(lost([{ labels: HOST, env: ['SMTP_PASSWORD=a'] }], [{}], 'stack rollback')).toEqual([]);
     expect(lost([LOCKED], [redis()], 'stack rollback')).toEqual(['web.command']);
+  });
+});
+
+describe("a database's port", () => {
+  const { HOST: ON_NODE, INGRESS: IN_MESH } = PortConfig_PublishMode;
+  const [closed, onNode, inMesh] = [redis(), { ...redis(), port: ON_NODE }, { ...redis(), port: IN_MESH }];
+
+  it.each<ChangeKind>(['stack rollback', 'rollback'])('opens more widely in a %s only with a name for that', (kind) => {
+    expect(lost([onNode], [inMesh], kind)).toEqual(['web.ports']);
+    expect(lost([closed], [inMesh], kind)).toEqual(['web.ports']);
+    expect(lost([closed], [onNode], kind)).toEqual(['web.ports']);
+    expect(lost([inMesh], [inMesh], kind)).toEqual([]);
+    expect(lost([inMesh], [onNode], kind)).toEqual([]);
+    expect(lost([{}], [{ port: IN_MESH }], kind)).toEqual([]);
+  });
+
+  it('opens if a deployment says so', () => {
+    expect(lost([closed], [inMesh])).toEqual([]);
   });
 });
 

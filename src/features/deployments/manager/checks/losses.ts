@@ -8,13 +8,14 @@ import { isRollback, problemWith, writtenServices, type Change, type Problem } f
 import { keepsRunning } from './left-volumes.js';
 import { lostDomains } from './lost-domains.js';
 import { lostPasswords } from './lost-passwords.js';
+import { reopenedPorts } from './reopened-ports.js';
 import { replicaBackups } from './replica-backups.js';
 import { changedRepositoryPasswords } from './repository-passwords.js';
 import { movedPorts } from './routed-ports.js';
 
 const { SETTING, BACKUP } = DataLoss_Kind;
 
-/** Finds the passwords, routes and backup schedules that a stack or service has before a change, and lacks after it. */
+/** Finds the passwords, routes, closed ports and backup schedules that a stack or service has before a change, and lacks after it. */
 export function losses(change: Change): readonly Problem[] {
   const { kind, stack, written } = change;
   const isOwn = (service: Service): boolean =>
@@ -54,7 +55,7 @@ export function losses(change: Change): readonly Problem[] {
       return problemWith(service, lossOfKind(BACKUP, `${volume}.backups`, text, 'to keep it, declare it as before'));
     });
   const backups = [...schedules, ...changedRepositoryPasswords(change), ...replicaBackups(change)];
-  return [...opened, ...passwords, ...domains, ...movedPorts(change), ...backups];
+  return [...opened, ...passwords, ...domains, ...movedPorts(change), ...reopenedPorts(change), ...backups];
 }
 
 function domainsOf({ spec }: Service): readonly string[] {

@@ -27,7 +27,7 @@ export function withoutLosses(tx: ReadTransaction, stack: string, plan: Rollback
 /** Outages do not count, because the failed deployment is one already. */
 function lossesOf(tx: ReadTransaction, stack: string, { changed, created }: RollbackChanges): readonly DataLoss[] {
   const restored = [...changed.map(({ earlier, now }) => ({ ...now, spec: earlier.spec })), ...created];
-  const losses = lossesOfChange(changeTo(tx, 'stack rollback', stack, restored));
+  const losses = lossesOfChange({ ...changeTo(tx, 'stack rollback', stack, restored), isAutomatic: true });
   return unnamedLosses(losses, []).filter(({ kind }) => kind !== DataLoss_Kind.OUTAGE);
 }
 
