@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
@@ -111,6 +111,14 @@ describe.runIf(process.platform === 'linux')('a bound volume', () => {
     await replaceBy(CLONE);
     await stamps.write('uploads', { id: 'first', movedTo: '' }, NEVER);
     expect(await idNow()).not.toBe('first');
+  });
+
+  it("gets its folder's birth time into an earlier release's stamp when a task starts", async () => {
+    const { root, folder, startTask } = await begin();
+    writeFileSync(`${root}/swarmkit-stamp.json`, '{"id":"first","movedTo":""}');
+    await startTask();
+    const stored: unknown = JSON.parse(readFileSync(`${root}/swarmkit-stamp.json`, 'utf8'));
+    expect(stored).toEqual({ id: 'first', movedTo: '', directoryBornMs: statSync(folder).birthtimeMs });
   });
 
   it('is protected too if an earlier release has stamped it', async () => {

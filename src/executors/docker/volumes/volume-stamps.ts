@@ -47,7 +47,10 @@ export class EngineStamps implements Omit<VolumeStamps, 'usersOf'> {
   constructor(private readonly engine: Engine) {}
 
   async read(name: string, signal: AbortSignal): Promise<StampedVolume> {
-    const { path, bound, ...found } = await this.#find(name, signal);
+    return this.#withStamp(await this.#find(name, signal), signal);
+  }
+
+  async #withStamp({ path, bound, ...found }: FoundVolume, signal: AbortSignal): Promise<StampedVolume> {
     const file = await this.#readFile(path);
     if (file === undefined) return found;
     const { stamp, directoryBornMs } = file;
@@ -65,10 +68,11 @@ export class EngineStamps implements Omit<VolumeStamps, 'usersOf'> {
 
   /** For a task that may start: the directory that the volume has now is its own from now on, with the present id. */
   async adoptDirectory(name: string, signal: AbortSignal): Promise<void> {
-    const { path, bound } = await this.#find(name, signal);
+    const found = await this.#find(name, signal);
+    const { path, bound } = found;
     if (path === undefined || bound === undefined) return;
     if ((await this.#readFile(path))?.directoryBornMs === bound.bornMs) return;
-    const { stamp } = await this.read(name, signal);
+    const { stamp } = await this.#withStamp(found, signal);
     if (stamp?.id) await this.#writeFile(path, { stamp, directoryBornMs: bound.bornMs });
   }
 
