@@ -110,13 +110,14 @@ onSystemd('the life of a machine', () => {
     await machine.until('journalctl --unit swarmd | grep "setup --upgrade"');
     const [before, network] = [await containers(), await machine.networkProcess()];
     // A later version with another network program, without a second build.
-    await machine.ok(`cd ${ROOT}; npm pkg set version=99.0.0 scripts.prepare=true
+    await machine.ok(`cd ${ROOT}; sed -i "s/$(npm pkg get version | xargs)/999.0.0/g" dist/programs/swarmd*.cjs
+      npm pkg set version=999.0.0 scripts.prepare=true
       echo >>dist/programs/swarmd-network.cjs`);
     await withNpm(machine, `cd ${ROOT}; ${linesOf('Install by npm')} --upgrade`);
     await machine.until(`test ! -e /proc/${network}`);
     await expectSwarm();
     expect(await containers()).toBe(before);
-    expect(await machine.ok('docker version')).toContain('99.0.0');
+    expect(await machine.ok('docker version')).toContain('999.0.0');
     expect(await machine.ok('systemctl cat swarmd')).toMatch(/--label "zone=a b"\n.*\nOOMScoreAdjust=-500\n/s);
   });
 
@@ -266,7 +267,7 @@ onSystemd('the life of the packages', () => {
 
   it('leaves no program file after --undo and a purge', async () => {
     await machine.ok(`ls ${HOME}/dist/programs/*.compiled`);
-    await follow('Remove the .deb');
+    await follow('Remove a package');
     expect(await programFiles()).toBe(filesBefore);
     expect(await machine.ok("docker info --format '{{.Swarm.LocalNodeState}}'")).toBe('inactive');
   });
@@ -291,11 +292,11 @@ onSystemd('the life of the packages', () => {
   });
 
   it('leaves no program file after the tarball is removed, nor after the .deb has replaced it', async () => {
-    await follow('Remove the tarball');
+    await machine.ok(linesOf('Remove a package').replace(/^.*# for the tarball: /m, ''));
     expect(await programFiles()).toBe(filesBefore);
     await follow('Install the tarball', 'later');
     await follow('Install the .deb');
-    await follow('Remove the .deb');
+    await follow('Remove a package');
     expect(await programFiles()).toBe(filesBefore);
     expect(await machine.ok('ls -R /var/lib/swarmd')).toContain('swarm-node.key');
   });
