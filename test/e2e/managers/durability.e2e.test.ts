@@ -52,6 +52,9 @@ describe('a manager that is killed while it writes', () => {
         ...Array.from({ length: WRITERS }, (_, writer) => writeConfigs(`k${kill}-w${writer}`, over.signal)),
         updateService(over.signal),
       ];
+      // However busy the machine is, all kinds of writes are under way before the time runs.
+      const hasWritten = (): boolean => removed.size >= 2 * kill && generation.acknowledged >= 2 * kill;
+      await waitFor('writes to be acknowledged', hasWritten);
       await delay(lifeMs);
       await manager.kill();
       over.abort();
@@ -230,7 +233,7 @@ describe('a state directory', () => {
     ['certificates/swarm-node.crt', /swarm-node\.crt is damaged \(.*\): restore it from a backup/],
     ['certificates/swarm-node.key', /swarm-node\.key is damaged \(.*\): restore it from a backup/],
     ['certificates/swarm-root-ca.crt', /root CA certificate is damaged \(.*\): restore it/],
-    ['state.json', /state\.json is damaged: restore it/],
+    ['state.json', /state\.json is damaged: run "swarmd set-address/],
   ])('is refused when %s is damaged', async (file, expected) => {
     rmSync(`${swarmd.stateDir}/worker/tasks.db-wal`, { force: true });
     writeFileSync(`${swarmd.stateDir}/${file}`, 'garbage\n');
