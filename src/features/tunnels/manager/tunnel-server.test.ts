@@ -81,6 +81,14 @@ describe('TunnelServer', () => {
     expect(bugs).toEqual(['a bug']);
   });
 
+  it('reports a bug in its offer, besides failing with it', async () => {
+    const { bugs, open } = setUp('silent', () => {
+      throw new TypeError('a bug');
+    });
+    expect(await open().catch(errorText)).toContain('a bug');
+    expect(bugs).toEqual(['a bug']);
+  });
+
   it('lets the node join only once', async () => {
     const { open, join } = setUp('answers');
     using _ = await open();

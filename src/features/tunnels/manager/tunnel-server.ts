@@ -150,6 +150,8 @@ export class TunnelServer {
         await sleep(clock, POLL_PERIOD_MS, life.signal);
       }
     } catch (error) {
+      // Some callers take any error for a node that cannot answer.
+      reportBug(this.#deps.log, error);
       life.abort(error);
       this.#pairs.delete(id);
       if (isOffered) offer(to.nodeId, offerOf(id, true));
