@@ -1,6 +1,5 @@
-import { ContainerSpecSchema, create } from '../../../api/index.js';
-import { DATABASES } from '../../data/model/databases.js';
-import { programOf } from '../../data/model/programs.js';
+import { ContainerSpecSchema, create, Mount_Type, type ContainerSpec } from '../../../api/index.js';
+import { isDatabasePort } from '../../data/model/programs.js';
 import { hasOneTask } from './addresses.js';
 import { isInMesh } from './closed-ports.js';
 import type { DeployTarget } from './placement.js';
@@ -27,7 +26,7 @@ function portsOf(namedService: NamedService, deployTarget: DeployTarget, remarks
   const { name, service } = namedService;
   if (!hasOneTask(namedService) || service.deploy?.endpoint_mode === 'vip') return undefined;
   return service.ports?.map((port) => {
-    if (hasAddress(port) || port.mode === 'host' || !isDatabasePort(service, port)) return port;
+    if (hasAddress(port) || port.mode === 'host' || !isDatabasePort(containerOf(service), port.target)) return port;
     const mayLoseClients = deployTarget.nodes.length > 1 && isInMesh(port, namedService, deployTarget);
     if (mayLoseClients && deployTarget.wantsNewDefaults !== true) {
       remarks.refuse(
@@ -40,16 +39,11 @@ function portsOf(namedService: NamedService, deployTarget: DeployTarget, remarks
   });
 }
 
-/**
- * Whether the service runs a database server. The name of a built image does not tell, so a database's usual port counts
- * too if the service has files of its own. A proxy in front of a database has none.
- */
-function isDatabasePort({ image = '', entrypoint, command, volumes = [] }: ProjectService, { target }: Port): boolean {
-  const container = create(ContainerSpecSchema, {
-    image,
-    command: [...(entrypoint ?? [])],
-    args: [...(command ?? [])],
-  });
-  const hasFiles = volumes.some(({ type, read_only }) => type !== 'tmpfs' && read_only !== true);
-  return programOf(container).serves !== undefined || (hasFiles && DATABASES.some(({ port }) => port === target));
+/** As much of the service's container as tells a database. */
+function containerOf({ image = '', entrypoint, command, volumes = [] }: ProjectService): ContainerSpec {
+  const mounts = volumes.map(({ type, read_only }) => ({
+    type: type === 'tmpfs' ? Mount_Type.TMPFS : Mount_Type.VOLUME,
+    readonly: read_only === true,
+  }));
+  return create(ContainerSpecSchema, { image, command: [...(entrypoint ?? [])], args: [...(command ?? [])], mounts });
 }

@@ -1,4 +1,4 @@
-import { isSwarmImage, type ContainerSpec } from '../../../api/index.js';
+import { isSwarmImage, Mount_Type, type ContainerSpec } from '../../../api/index.js';
 import { cachedIfFrozen } from '../../../base/index.js';
 import { DATABASES, type Database } from './databases.js';
 
@@ -57,6 +57,15 @@ export function serverIn(commandLine: string): Database | undefined {
     .filter((command) => named.some((program) => command.includes(program)) && !INFO_FLAG.test(command));
   const started = commands.map(startedBy);
   return DATABASES.find(({ programs }) => programs.some((program) => started.includes(program)));
+}
+
+/**
+ * Whether a database server listens on this port of a container. The name of a built image does not tell, so a
+ * database's usual port counts too if the container has files of its own. A proxy in front of a database has none.
+ */
+export function isDatabasePort(container: ContainerSpec, targetPort: number): boolean {
+  const hasFiles = container.mounts.some(({ type, readonly }) => type !== Mount_Type.TMPFS && !readonly);
+  return programOf(container).serves !== undefined || (hasFiles && DATABASES.some(({ port }) => port === targetPort));
 }
 
 /** Whether two programs are the same, apart from the image's tag and from flags that one of them adds. */

@@ -15,7 +15,7 @@ import { movedPorts } from './routed-ports.js';
 
 const { SETTING, BACKUP } = DataLoss_Kind;
 
-/** Finds the passwords, routes, closed ports and backup schedules that a stack or service has before a change, and lacks after it. */
+/** Finds the passwords, routes, closed ports and backup schedules that a change takes from a stack or service. */
 export function losses(change: Change): readonly Problem[] {
   const { kind, stack, written } = change;
   const isOwn = (service: Service): boolean =>

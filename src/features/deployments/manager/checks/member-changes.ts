@@ -12,7 +12,7 @@ import {
   type Service,
   type Task,
 } from '../../../../api/index.js';
-import { listOf } from '../../../../base/index.js';
+import { cached, listOf } from '../../../../base/index.js';
 import { inOrderOfKeeping } from '../../../../manager/orchestrator/slot-order.js';
 import { groupTasks } from '../../../../manager/orchestrator/slot.js';
 import { isUp } from '../../../../manager/orchestrator/task.js';
@@ -68,7 +68,7 @@ export function removedMembers(change: Change): readonly Problem[] {
     return next === undefined || isScaledToZero(next) ? 0 : memberCount(next);
   };
   const shrunk = leaving.filter((service) => !isScaledToZero(service) && keptOf(service) < memberCount(service));
-  const keptSlotsOf = (service: Service): readonly bigint[] => slotsToKeep(change, service).slice(0, keptOf(service));
+  const keptSlotsOf = cached((service: Service) => slotsToKeep(change, service).slice(0, keptOf(service)));
   const majorities = lostMajorities(shrunk, swarmBefore(change), keptSlotsOf).filter(({ service }) =>
     [service, ...fellowMembers(service, change.after)].some((one) => keptOf(one) > 0),
   );
