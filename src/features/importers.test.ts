@@ -10,6 +10,7 @@ const COMPONENTS = 'src/{agent,executors,manager,node}/**/*.ts';
  */
 const IMPLEMENTATIONS = [
   // `ComposeProjects`, for `adoption`
+  'src/executors/docker/takeovers/build-files.ts',
   'src/executors/docker/takeovers/compose-comparison.ts',
   'src/executors/docker/takeovers/compose-projects.ts',
   'src/executors/docker/takeovers/own-files.ts',

@@ -3,6 +3,7 @@ import type {
   CompareProjectRequest,
   ContainerDifference,
   ContainerDetails,
+  ListBuildFilesRequest,
   ProjectEnvFile,
   SavedProject,
 } from '../../api/index.js';
@@ -43,6 +44,8 @@ export interface ComposeProjects {
   innerMounts?(directories: readonly string[]): Promise<string[]>;
   /** As `ProjectReport.fileHashes` describes, for the files at and below this path of the node. */
   hashFiles?(path: string): Promise<Record<string, string>>;
+  /** As `ProjectReport.buildFiles` describes, as far as the executor can see them. */
+  buildFiles?(request: ListBuildFilesRequest, signal: AbortSignal): Promise<string[]>;
   save(project: string, signal: AbortSignal): Promise<SavedProject>;
   /** Creates a volume that is bound to the project's folder. Refuses if a volume of that name has other files. */
   bind(folder: AdoptedFolder, signal: AbortSignal): Promise<void>;

@@ -9,6 +9,7 @@ export const adoption: Omit<Feature, 'labels'> = {
       compareProject,
       readEnvFiles,
       findInnerMounts,
+      listBuildFiles,
       readFileHashes,
       getTakeover,
       prepareTakeover,
@@ -17,7 +18,15 @@ export const adoption: Omit<Feature, 'labels'> = {
     return [
       {
         service: Adoptions,
-        reads: [inspectProject, compareProject, readEnvFiles, findInnerMounts, readFileHashes, getTakeover],
+        reads: [
+          inspectProject,
+          compareProject,
+          readEnvFiles,
+          findInnerMounts,
+          listBuildFiles,
+          readFileHashes,
+          getTakeover,
+        ],
         repeatable: [prepareTakeover, reportProject],
       },
       { service: Handbacks, reads: [Handbacks.method.planHandback], freshChanges: [Handbacks.method.finishHandback] },

@@ -162,6 +162,19 @@ requires({ ...MACHINES, newestClients: true })('a takeover on an untidy server w
     expect(await shell(folder, list)).toBe(before);
   });
 
+  useSteps()("surprise: the image has a file that only the server's folder has", async () => {
+    const [folder, laptop] = [`${home}/srv/baked`, `${home}/checkout/baked`];
+    const web = { build: '.', network_mode: 'none', stop_signal: 'SIGKILL' };
+    const files = { ...composeFile({ web }), Dockerfile: 'FROM busybox\nCOPY . /app\nCMD ["sleep", "9999"]' };
+    await writeFiles(folder, { ...files, 'conf/local.ini': 'live' });
+    await writeFiles(laptop, files);
+    await shell(folder, 'docker compose up -d; echo later >cron.log');
+    const adopt = 'swarmctl stack deploy baked --adopt --yes';
+    expect(await shell(laptop, adopt, 1)).toContain(`Compose has built web with conf/local.ini in m1:${folder},`);
+    await shell(laptop, `cp -r ${folder}/conf .; ${adopt}`);
+    expect(await shell(laptop, 'swarmctl task exec baked_web.1 cat /app/conf/local.ini </dev/null')).toBe('live');
+  });
+
   useSteps()(
     'surprise: a stopped container of another profile blocks no deployment, and can be recreated',
     async () => {

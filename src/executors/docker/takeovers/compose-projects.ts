@@ -14,6 +14,7 @@ import {
   type ComposeContainer,
   type ContainerDetails,
   type ContainerDifference,
+  type ListBuildFilesRequest,
   type ProjectEnvFile,
   type SavedProject,
 } from '../../../api/index.js';
@@ -32,6 +33,7 @@ import { DOT_ENV, VARIABLES_BYTES_MAX } from '../../../features/variables/model/
 import type { ContainerInspect } from '../../../platform/docker-client/index.js';
 import { treeAt } from '../../../platform/local-files/tree.js';
 import { mountsBelow } from '../../../platform/system/mount-points.js';
+import { buildFilesIn } from './build-files.js';
 import { compareContainers } from './compose-comparison.js';
 import { containerPath, networkPath, type Engine } from '../engine/engine.js';
 import { describeOwnFiles, setAside, type AsideVolumes } from './own-files.js';
@@ -108,6 +110,14 @@ export class EngineProjects implements ComposeProjects {
     if (local === undefined) throw refusal(`swarmd cannot read ${path}`);
     const listed = hashesOfFiles((isLeftOut) => treeAt(local, isLeftOut)) ?? new Map([['', '']]);
     return Object.fromEntries([...listed].map(([below, hash]) => [posix.join(path, below), hash]));
+  }
+
+  async buildFiles(request: ListBuildFilesRequest, signal: AbortSignal): Promise<string[]> {
+    const { engine } = this;
+    const directory = KERNEL_PATH.test(request.directory) ? undefined : await engine.localPath(request.directory);
+    if (directory === undefined || (await engine.lacks(request.dockerfile))) return [];
+    const inspected = await engine.find<ContainerInspect>(`${containerPath(request.containerId)}/json`, signal);
+    return buildFilesIn({ ...request, directory }, Date.parse(inspected?.Created ?? ''));
   }
 
   async save(project: string, signal: AbortSignal): Promise<SavedProject> {

@@ -51,6 +51,7 @@ type Result = Partial<
     | 'envFiles'
     | 'innerMounts'
     | 'fileHashes'
+    | 'buildFiles'
   >
 >;
 
@@ -103,6 +104,8 @@ export class ProjectOrders {
         return { innerMounts: (await projects.innerMounts?.(action.value.directories)) ?? [] };
       case 'hash':
         return { fileHashes: (await projects.hashFiles?.(action.value)) ?? {} };
+      case 'listBuildFiles':
+        return { buildFiles: (await projects.buildFiles?.(action.value, signal)) ?? [] };
       case 'save':
         return { saved: await this.#save(action.value, signal) };
       case 'bind':

@@ -69,6 +69,8 @@ export class TakeoverServer implements Component {
       readEnvFiles: (request, { signal }) => this.#nodes.ask(request, { case: 'read', value: request }, signal),
       findInnerMounts: (request, { signal }) =>
         this.#nodes.ask(request, { case: 'findMounts', value: request }, signal),
+      listBuildFiles: (request, { signal }) =>
+        this.#nodes.ask(request, { case: 'listBuildFiles', value: request }, signal),
       readFileHashes: async (request, { signal }) => ({
         nodes: await readFileHashes(request, { store: this.deps.store, projectNodes: this.#nodes }, signal),
       }),

@@ -1,13 +1,11 @@
 // Whoever can read an image with the keys of the backups can read and destroy them, so no build may get such a file.
-import { basename, dirname, isAbsolute, join, resolve } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { unlessWrong } from '../../../api/index.js';
 import { decodeText, isWithin } from '../../../base/index.js';
 import { RECOVERY_FILE_BYTES_MAX, SECRET_FILE } from '../../backups/model/index.js';
-import { plainName } from '../../images/model/image-names.js';
 import { hasGeneratedKey } from '../../operator/manager/backup-key.js';
 import { offeredFiles } from '../model/build-context.js';
-import { dockerfileInputs, WHOLE_CONTEXT } from '../model/dockerfile.js';
-import { readIgnoreList, type IgnoreList } from '../model/ignore-list.js';
+import { contextsOf, type BuildReader, type LocalContext } from '../model/local-contexts.js';
 import { patternFor } from '../model/path-pattern.js';
 import type { LocalFile, ProjectDisk } from '../model/project-disk.js';
 import type { Project } from '../model/project.js';
@@ -24,25 +22,14 @@ const ENV_LINE = /^\s*(#|$|(export\s+)?\w+\s*=)/;
 const PASSWORD_LINE = /^\s*(export\s+)?RESTIC_PASSWORD\s*=\s*['"]?[^\s'"]/;
 
 /** The machine that builds. */
-export interface Builder {
+export interface Builder extends BuildReader {
   readonly disk: Pick<ProjectDisk, 'treeAt' | 'realPath' | 'trackedIn'>;
   /** The project's folder. */
   readonly directory: string;
-  /** Returns undefined if there is no such file. */
-  readonly read: (path: string) => Promise<Uint8Array | undefined>;
   /** Env files that must stay out of the builds too, because those are a preview's. */
   readonly withheldFiles?: readonly string[] | undefined;
-  /** Whether it is the legacy builder, which runs every stage and knows no ignore list for one Dockerfile. */
-  readonly isLegacy: boolean;
   /** Whether a service's build may read more than its Dockerfile says, as by `ONBUILD` in a base image. */
   readonly mayReadMore: (service: string) => Promise<boolean>;
-}
-
-/** A folder of this machine that a build gets. */
-interface Context {
-  readonly directory: string;
-  readonly list: IgnoreList;
-  readonly sources: readonly string[];
 }
 
 /**
@@ -93,39 +80,12 @@ function withUsedBuilds(project: Project, services: readonly string[]): Readonly
   return all;
 }
 
-/** The contexts of a build that are on this machine. What an unclear Dockerfile reads counts as the whole of each. */
-async function contextsOf(project: Project, name: string, { read, isLegacy }: Builder): Promise<readonly Context[]> {
-  const { build = {} } = project.services[name] ?? {};
-  const { context = '', dockerfile_inline: inline, additional_contexts: named = {} } = build;
-  const isLocal = isAbsolute(context);
-  const path = isLocal && inline === undefined ? resolve(context, build.dockerfile ?? 'Dockerfile') : undefined;
-  const text = path === undefined ? (inline ?? '') : new TextDecoder().decode(await read(path));
-  const parsed = dockerfileInputs(text, build);
-  const inputs = isLegacy || 'unknown' in parsed ? undefined : parsed;
-  const contexts: Context[] = [];
-  if (isLocal) {
-    const list = await readIgnoreList(context, isLegacy ? undefined : path, read);
-    contexts.push({ directory: context, list, sources: inputs?.sources ?? [WHOLE_CONTEXT] });
-  }
-  for (const [key, directory] of Object.entries(named).filter(([, source]) => isAbsolute(source))) {
-    const reads = inputs?.namedReads.filter(({ from }) => contextName(from) === contextName(key));
-    const sources = reads?.map(({ source }) => source) ?? [WHOLE_CONTEXT];
-    contexts.push({ directory, list: await readIgnoreList(directory, undefined, read), sources });
-  }
-  return contexts;
-}
-
-/** A context's name is spelled like an image's, and may end with `::PLATFORM`. */
-function contextName(written: string): string {
-  return plainName(written.replace(/::.*/, '').toLowerCase());
-}
-
 /**
  * The files of a context that have keys, and that its ignore list may let through. `.git` counts if git tracks such a
  * file. Where the Dockerfile reads nothing, only the top folders and those on the way to the project are searched.
  */
 function keysIn(
-  { directory, list, sources }: Context,
+  { directory, list, sources }: LocalContext,
   known: readonly string[],
   { disk }: Builder,
 ): readonly { readonly path: string; readonly isRead: boolean }[] {

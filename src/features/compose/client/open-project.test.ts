@@ -134,6 +134,7 @@ beforeEach(async () => {
       inspectProject: async () => ({ containers: details }),
       compareProject: (request: CompareProjectRequest) => compare(request),
       readEnvFiles: async () => ({}),
+      listBuildFiles: async () => ({}),
       readFileHashes: async () => ({ nodes: [{ hostname: 'beta', ...onNode }] }),
       prepareTakeover: async () => ({}),
       getTakeover: async () =>

@@ -26,6 +26,7 @@ import { readDeployTarget } from './environment-checks.js';
 import { checkCopies, withImageSources } from './image-sources.js';
 import { withImageVolumes } from './image-volumes.js';
 import { checkInnerMounts } from './inner-mounts.js';
+import { checkServerBuilds } from './server-builds.js';
 import { checkServerEdits } from './server-edits.js';
 import { checkNewDirectories, lossesOf, realPathsOn } from './left-volumes.js';
 import { findData, type NodeData } from './node-data.js';
@@ -103,6 +104,9 @@ export async function prepare(
   const project = withProjectFiles(mounted, { ...folders, deployTarget }, remarks);
   if (deployTarget.isRemote !== true) await noteEditedFiles(deps, project, deployTarget, remarks);
   else if (reusable === undefined) await checkServerEdits(deps, { folders, sent: project }, deployTarget, remarks);
+  const matches = opened.takeover?.matches;
+  if (matches !== undefined && deployTarget.isRemote === true && reusable === undefined)
+    await checkServerBuilds(deps, { project, matches }, deployTarget, remarks);
   if (deployTarget.isPreview === true) checkHostPaths(project, remarks);
   noteLeftVolumes(project, deployTarget, remarks);
   const whole = translate(project, deployTarget, remarks);
