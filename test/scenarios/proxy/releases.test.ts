@@ -829,6 +829,42 @@ describe('with failure_action: pause', () => {
   });
 });
 
+describe('while a service that the deployment leaves alone keeps crashing', () => {
+  async function troubled(shop?: Shop) {
+    const world = await begin(shop);
+    world.app.script = (task) => (imageOf(task.spec) === 'redis' ? { runMs: 25_000, exitCode: 1 } : {});
+    world.kill(world.tasksOf('shop_db')[0]);
+    await world.pass(60_000);
+    expect(world.revisions()).toEqual(['failed']);
+    return world;
+  }
+
+  it.each([{ rate: 0.3 }, { hasMigration: true }])('a bad release is undone, with %j', async (shop) => {
+    const { app, deploy, images, pass } = await troubled(shop);
+    app.ofNew = (_task, isCheck) => (isCheck ? GOOD : ERROR);
+    await deploy('web:2');
+    await pass(300_000);
+    expect([images(), images('shop_worker')]).toEqual(['web:1', 'web:1']);
+  });
+
+  it('a rollback leads to the version before', async () => {
+    const { deploy, run, images, pass } = await troubled();
+    await deploy('web:2');
+    await pass(60_000);
+    await deploy('web:3');
+    await run('stack rollback shop --yes');
+    expect(images()).toBe('web:2');
+  });
+
+  it('a version whose requests fail is still no way back', async () => {
+    const { app, deploy, pass, revisions } = await troubled();
+    app.ofOld = () => ERROR;
+    await pass(120_000);
+    await deploy('web:2');
+    expect(revisions()[0]).toBe('failed');
+  });
+});
+
 describe('crashes during the watch', () => {
   const crashing = (name: string, image?: string) => (task: Task) =>
     task.serviceAnnotations?.name === name && imageOf(task.spec) === (image ?? imageOf(task.spec))

@@ -13,6 +13,7 @@ import { judgeIn } from '../judge.js';
 import { latestOf, storeLatest } from './deployment-records.js';
 import { withServiceUpdates, nextDeployment } from './stack-deployments.js';
 import { markFor } from './rollback-decisions.js';
+import { hasServedDespiteCrashes } from './served-revision.js';
 import { undoTarget } from './stack-rollback.js';
 import { matchesServices, markRevision, recordRevision, REVISIONS_BYTES_MAX } from './stack-revision.js';
 import { viewOf } from './stack-steps.js';
@@ -78,6 +79,7 @@ export function finishWriting(tx: WriteTransaction, written: Deployment, { rando
   const stackStatus = { ...latestOf(tx, stack).stackStatus, changedMs: 0 };
   const newest = revisionsOf(tx, stack).at(-1);
   const isKnown = newest !== undefined && matchesServices(newest, services);
+  if (newest !== undefined && hasServedDespiteCrashes(tx, newest, written)) markRevision(tx, newest, 'ran');
   const revision = isKnown ? newest : recordRevision(tx, random, { stack, services });
   const deployment = {
     ...withServiceUpdates(tx, { ...written, stackStatus }, { services, nowMs, isSingleRequest: true }),
