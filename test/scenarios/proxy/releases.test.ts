@@ -865,6 +865,18 @@ describe('while a service that the deployment leaves alone keeps crashing', () =
   });
 });
 
+it('rolls back to a chosen revision that has run and then failed, although the migration is newer', async () => {
+  const { app, deploy, run, images, pass, kill, tasksOf, revisions } = await begin({ hasMigration: true });
+  app.script = (task) => (imageOf(task.spec) === 'redis' ? { runMs: 25_000, exitCode: 1 } : {});
+  kill(tasksOf('shop_db')[0]);
+  await pass(60_000);
+  app.script = () => ({});
+  await deploy('web:2', { database: 'redis:2' });
+  expect(revisions()[0]).toBe('failed');
+  expect(await run('stack rollback shop --to 1 --yes')).toMatchObject({ code: 0 });
+  expect(images()).toBe('web:1');
+});
+
 describe('crashes during the watch', () => {
   const crashing = (name: string, image?: string) => (task: Task) =>
     task.serviceAnnotations?.name === name && imageOf(task.spec) === (image ?? imageOf(task.spec))

@@ -273,7 +273,7 @@ function draftCreation(tx: WriteTransaction, earlier: Service, wanted: Rollback,
   const withVolumes = withKeptVolumes(tx, restoredSpec(tx, earlier, undefined, wanted));
   const spec = deps.prepare(withProxyNetwork(tx, withVolumes), undefined);
   const service = create(ServiceSchema, { id: newId(deps.random), spec, specVersion: create(VersionSchema) });
-  return { before: undefined, after: withCause(service, wanted), spec, isRollback: true };
+  return { before: undefined, after: withCause(tx, service, wanted), spec, isRollback: true };
 }
 
 function storeRestored(
