@@ -7,7 +7,7 @@ import {
   type Service,
   type Task,
 } from '../api/index.js';
-import { RESTART_LABEL } from './labels.js';
+import { hasHostLabel, RESTART_LABEL } from './labels.js';
 import { declaredGroupOf } from './members.js';
 
 /** The value of {@link RESTART_LABEL} for a service that runs once if it ends by itself with 0. */
@@ -17,9 +17,10 @@ export function checkRestartLabel(value: string): void {
   if (value !== UNLESS_COMPLETED) throw wrongLabel(RESTART_LABEL, value, 'has only one value', UNLESS_COMPLETED);
 }
 
-/** A member never runs once, although it may have the label: Compose's default adds that. */
+/** A site or a member never runs once, although it may have the label: Compose's default adds that. */
 export function mayRunOnce({ spec }: Service): boolean {
-  return spec?.annotations?.labels[RESTART_LABEL] === UNLESS_COMPLETED && declaredGroupOf({ spec }) === undefined;
+  if (spec?.annotations?.labels[RESTART_LABEL] !== UNLESS_COMPLETED) return false;
+  return !hasHostLabel(spec) && declaredGroupOf({ spec }) === undefined;
 }
 
 /** Whether the task has ended with 0, and its service wants no other one in its place. */

@@ -1,5 +1,12 @@
 // Labels that are also read by code below the feature that declares them.
-import { containerLabelsOf, NodeSpec_Availability, type Node, type Task, type TaskSpec } from '../api/index.js';
+import {
+  containerLabelsOf,
+  NodeSpec_Availability,
+  type Node,
+  type ServiceSpec,
+  type Task,
+  type TaskSpec,
+} from '../api/index.js';
 import { readJson } from '../base/index.js';
 
 export const CRON_LABEL = 'com.swarmkit.cron';
@@ -12,6 +19,9 @@ export const WAITS_LABEL = 'com.swarmkit.waits';
 export const DRAIN_LABEL = 'com.swarmkit.drain';
 export const MOVE_LABEL = 'com.swarmkit.move.from';
 export const MOVE_REASON_LABEL = 'com.swarmkit.move.reason';
+
+/** The routes of a service, each as `NAME[:PORT][/PATH]`. */
+export const HOST_LABEL = 'com.swarmkit.host';
 
 /** The services of a stack that have the same value run on one node. */
 export const GROUP_LABEL = 'com.swarmkit.group';
@@ -31,6 +41,14 @@ export const RELABEL_LABEL = 'com.swarmkit.relabel';
  * that is root. Only the node knows that user, because the image may name it.
  */
 export const PRIVATE_FILES_LABEL = 'com.swarmkit.private-files';
+
+/**
+ * Whether the host label has an entry. An empty value counts as no label, so that a variable in a Compose file can turn
+ * the routes off.
+ */
+export function hasHostLabel(spec: Pick<ServiceSpec, 'annotations'> | undefined): boolean {
+  return /[^\s,]/.test(spec?.annotations?.labels[HOST_LABEL] ?? '');
+}
 
 /** The targets that a container's labels list. A wrong value lists none, so its files keep the owners of the spec. */
 export function listedPrivateFiles(labels: Readonly<Record<string, string>> = {}): readonly unknown[] {

@@ -877,6 +877,15 @@ it('rolls back to a chosen revision that has run and then failed, although the m
   expect(images()).toBe('web:1');
 });
 
+it('restarts a routed task that exits with 0, also without a restart policy, and undoes its release', async () => {
+  const { app, deploy, images, pass } = await begin({ labels: { 'com.swarmkit.restart': 'unless-completed' } });
+  const isNew = (task: Task) => task.serviceAnnotations?.name === 'shop_web' && imageOf(task.spec) === 'web:2';
+  app.script = (task) => (isNew(task) ? { runMs: 25_000, exitCode: 0 } : {});
+  expect(await deploy('web:2')).toMatchObject({ code: 0 });
+  await pass(300_000);
+  expect(images()).toBe('web:1');
+});
+
 describe('crashes during the watch', () => {
   const crashing = (name: string, image?: string) => (task: Task) =>
     task.serviceAnnotations?.name === name && imageOf(task.spec) === (image ?? imageOf(task.spec))

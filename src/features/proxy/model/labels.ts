@@ -9,9 +9,10 @@ import {
 } from '../../../api/index.js';
 import { cachedIfFrozen, HOUR_MS, readDurationMs } from '../../../base/index.js';
 import { networkModeOf } from '../../../specs/groups.js';
+import { hasHostLabel, HOST_LABEL } from '../../../specs/labels.js';
 
-/** The routes of a service, each as `NAME[:PORT][/PATH]`. */
-export const HOST_LABEL = 'com.swarmkit.host';
+export { hasHostLabel, HOST_LABEL };
+
 /** `false` serves the routes over plain HTTP. */
 export const HTTPS_LABEL = 'com.swarmkit.host.https';
 /** Further names that redirect to the service's first name. */
@@ -55,14 +56,6 @@ export interface Host {
   readonly isHttp2?: boolean;
   /** The name to which the proxy redirects. No request then reaches the service. */
   readonly redirectTo?: string;
-}
-
-/**
- * Whether the host label has an entry. An empty value counts as no label, so that a variable in a Compose file can turn
- * the routes off.
- */
-export function hasHostLabel(spec: Pick<ServiceSpec, 'annotations'> | undefined): boolean {
-  return /[^\s,]/.test(spec?.annotations?.labels[HOST_LABEL] ?? '');
 }
 
 /** The entries of a service's host and redirect labels. Empty if a label is invalid, as a stock leader may store it. */

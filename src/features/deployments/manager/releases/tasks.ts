@@ -1,5 +1,6 @@
 // The tasks of a service that has a release, and what they allow.
 import {
+  isComplete,
   isRunnable,
   Release_Step,
   TaskState,
@@ -42,11 +43,12 @@ export function servingTasks(tx: ReadTransaction, { id }: Service): readonly Tas
   return tx.find('task', by.service(id)).filter((task) => isRunnable(task) && taskState(task) === TaskState.RUNNING);
 }
 
-/** The tasks of the new version that have crashed, or failed their health check. */
+/** The tasks of the new version that have crashed, or failed their health check. A site's exit with 0 counts too. */
 export function failedTasks(tx: ReadTransaction, { service, release }: Subject): readonly Task[] {
-  return tx
-    .find('task', by.service(service.id))
-    .filter((task) => taskState(task) === TaskState.FAILED && isOfRelease(release, task.spec));
+  const hasCrashed = (task: Task): boolean =>
+    taskState(task) === TaskState.FAILED ||
+    (release.isRouted && isComplete(task) && task.status?.endedByItself === true);
+  return tx.find('task', by.service(service.id)).filter((task) => hasCrashed(task) && isOfRelease(release, task.spec));
 }
 
 /**
