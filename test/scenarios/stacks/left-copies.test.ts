@@ -658,13 +658,13 @@ describe('stack rm', () => {
 });
 
 describe('the finding data-left-behind', () => {
-  it('is not raised by the source of a move, after that node has joined again', async () => {
+  it.each(['removed', 'down'])('is not raised by a source of a move that is %s, and has joined again', async (how) => {
     const { deploy, run, swarm } = await start();
     await deploy(kvFile({ placement: { constraints: ['node.role==worker'] } }));
     await run('data assign shop_kv --node w2 --yes');
     await swarm.cluster.step(10_000);
     await run('data move shop_kv --to w3 --replace');
-    await run('node rm w2 --force');
+    if (how === 'removed') await run('node rm w2 --force');
     const machine = swarm.machine('w2');
     swarm.cluster.crash(machine, 'machine');
     machine.wipe();

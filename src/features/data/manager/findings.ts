@@ -164,8 +164,9 @@ function leftBehindFinding(tx: ReadTransaction, service: Service, tasks: readonl
 function isLeftUnasked(tx: ReadTransaction, volume: string, nodeId: string): boolean {
   const record = dataRecord(tx, volume);
   if (record?.nodeId === nodeId || isDeclaredAs(tx, volume, 'memory')) return false;
-  // A record follows a node that joins again to its new id, and so says nothing of the removed one.
-  if (record !== undefined && tx.get('node', nodeId) === undefined) return false;
+  // A record follows a node that joins again to its new id, and so says nothing of the earlier one.
+  const node = tx.get('node', nodeId);
+  if (record && (node === undefined || rejoinedAs(record, node, () => tx.find('node', by.all())))) return false;
   const { copies } = record ?? firstRecord(tx, volume);
   return !copies.some((copy) => copy.nodeId === nodeId && copy.role > CopyRole.CURRENT && !copy.isFound);
 }
