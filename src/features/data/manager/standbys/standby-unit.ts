@@ -263,7 +263,10 @@ export class StandbyUnit {
       new RemoteStandby(nodeId, this.deps, signal),
     ];
     const names = volumes.map(({ name }) => name);
-    const isKnown = this.target?.nodeId === nodeId && names.every((name) => this.target?.rounds.has(name));
+    // Once tasks have got other files, the last round may be all that is left of the earlier ones.
+    const mayOverwrite = (name: string): boolean =>
+      this.target?.rounds.has(name) === true && store.view((tx) => usableStandby(dataRecord(tx, name))) !== undefined;
+    const isKnown = this.target?.nodeId === nodeId && names.every(mayOverwrite);
     if (verifies || !isKnown || this.#failure.count > 0)
       await this.#takeStock(to, node, names, await to.look(names, verifies));
     const startMs = clock.monotonicMs();
