@@ -140,6 +140,20 @@ describe('after the loss of a node', () => {
     expect(asides(swarm)).toEqual([expect.arrayContaining(['row-1'])]);
   });
 
+  it.each(['down', 'removed'])('nothing is lost if a node that is %s has joined again with the files', async (how) => {
+    const swarm = await copied();
+    swarm.write();
+    await swarm.lose(swarm.home);
+    if (how === 'removed') await swarm.succeed(`node rm --force ${swarm.home.name}`);
+    swarm.home.wipe();
+    swarm.cluster.start(swarm.home);
+    await swarm.pass(0.2);
+    const assign = `data assign ${VOLUMES.join(' ')} --node ${swarm.home.name}`;
+    expect(await swarm.said(FAILOVER)).toMatch(new RegExp(`has joined again with .* swarmctl ${assign}`));
+    await swarm.succeed(`${assign} --yes`);
+    for (const volume of VOLUMES) expect(swarm.rows(volume)).toEqual(['row-0', 'row-1']);
+  });
+
   it('the standby outlasts the removal of the node, and of the stack', async () => {
     const swarm = await copied();
     await swarm.lose(swarm.home);
@@ -186,6 +200,54 @@ it.each(['removed', 'made anew'])('a volume that was %s does not empty its stand
   expect(await swarm.said(assign)).toMatch(/has a standby copy of shop_pg.*data restore --stack shop.*--lose /);
   await swarm.succeed(FAILOVER);
   expect(swarm.rows('shop_pg')).toEqual(['row-0']);
+});
+
+describe('a removed volume that is mounted together with an intact one', () => {
+  const BOTH = 'data restore shop_cache shop_uploads';
+
+  /** The intact volume has a row that its standby lacks. The leader notices the removal before the next round. */
+  async function halfRemoved(): Promise<StandbySwarm> {
+    const swarm = await copied();
+    swarm.write();
+    swarm.home.executor.localVolumes.volumes.delete('shop_uploads');
+    filesOn(swarm, 'shop_uploads');
+    return swarm;
+  }
+
+  it('gets its standby once both are named, and the intact one can go back', async () => {
+    const swarm = await halfRemoved();
+    expect(await swarm.said(`${FAILOVER} --allow-empty`)).toMatch(
+      new RegExp(`has a standby copy of shop_uploads.* swarmctl ${BOTH}.* add --to ${swarm.home.name}`),
+    );
+    expect(await swarm.said(DOCTOR)).toContain(`without later writes: swarmctl ${BOTH}`);
+    await swarm.succeed(`${BOTH} --yes`);
+    expect(VOLUMES.map((volume) => swarm.rows(volume))).toEqual([['row-0'], ['row-0', 'row-1'], ['row-0']]);
+    await swarm.succeed(`${BOTH} --undo --yes`);
+    expect(swarm.rows('shop_cache')).toEqual(['row-0', 'row-1']);
+  });
+
+  it('keeps its standby as an old copy if it starts empty instead', async () => {
+    const swarm = await halfRemoved();
+    const standby = swarm.standbyMachine();
+    await swarm.succeed(`${FAILOVER} --to ${swarm.home.name} --allow-empty`);
+    await swarm.pass(3);
+    const names = [...(standby?.executor.localVolumes.volumes.keys() ?? [])];
+    const kept = names.filter((name) => name.startsWith('shop_uploads.swarmkit-old'));
+    expect(kept.map((name) => swarm.rows(name, standby))).toEqual([['row-0']]);
+    expect(swarm.rows('shop_cache')).toEqual(['row-0', 'row-1']);
+  });
+
+  it('gets a newer backup in its place, and the intact one stays', async () => {
+    const swarm = await copied();
+    await swarm.succeed('secret create keys --file /restic.env');
+    await swarm.succeed('data backup shop_uploads --secret keys --schedule @yearly');
+    await label(swarm, '24h');
+    await swarm.pass(20);
+    await swarm.succeed('data backup shop_uploads');
+    swarm.home.executor.localVolumes.volumes.delete('shop_uploads');
+    expect((await swarm.succeed(FAILOVER)).err).toContain('gets snapshot');
+    expect(VOLUMES.map((volume) => swarm.machineOf(volume))).toEqual(VOLUMES.map(() => swarm.home));
+  });
 });
 
 describe('without a registry', () => {

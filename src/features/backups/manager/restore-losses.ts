@@ -10,7 +10,7 @@ import {
   type RestoredVolume,
   type RestoreRequest,
 } from '../../../api/index.js';
-import { argv, commandLine } from '../../../base/index.js';
+import { argv, commandLine, listOf, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
 import {
   contentOfCause,
@@ -44,6 +44,29 @@ export function withStateOfHome(restored: RestoredVolume, copies: readonly DataC
   const isHomeRejoined =
     homeId !== '' && current.some((copy) => copy.nodeId === nodeId) && current.every((copy) => copy.nodeId !== homeId);
   return { ...restored, place: { ...place, isHomeRejoined, isHomeEmpty: homeId !== '' && current.length === 0 } };
+}
+
+/**
+ * Refuses to give other files to a volume that counts as lost, although its machine has joined again with the current
+ * ones. A member of a replicated group loses nothing by that.
+ */
+export function checkStillLost(volumes: readonly RestoredVolume[], copies: readonly DataCopy[]): void {
+  const found = volumes
+    .filter((restored) => restored.isHomeLost && !isLeftToGroup(restored))
+    .flatMap((restored) => {
+      const { volume, homeId, nodeId, incoming } = placeOf(restored);
+      return currentCopies(volume, copies)
+        .filter((copy) => copy.isSeen && copy.nodeId !== homeId)
+        .map((copy) => ({ ...copy, isKept: copy.nodeId === nodeId && incoming === '' }));
+    });
+  const passed = found.find(({ isKept }) => !isKept);
+  if (passed === undefined) return;
+  const names = found.flatMap(({ nodeId, name }) => (nodeId === passed.nodeId ? name : [])).toSorted();
+  const assign = commandLine(argv`swarmctl data assign ${names} --node ${passed.hostname}`);
+  throw refusal(
+    `${passed.hostname} has joined again with the current files of ${listOf(names, Infinity)}: ` +
+      `to continue on them, run ${assign}; to restore anyway, name the volumes instead of their stack`,
+  );
 }
 
 /** Notes when the files that an undo brings back were replaced, because that may be long ago. */

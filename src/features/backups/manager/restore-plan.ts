@@ -50,7 +50,13 @@ import {
 } from '../model/index.js';
 import { chooseForRestore, METHOD_NAMES } from '../model/restore-method.js';
 import { listSnapshots, type RestoreDeps } from './restore-jobs.js';
-import { lossesOfRestore, newerCopyWarnings, withStateOfHome, withTimeOfReplacement } from './restore-losses.js';
+import {
+  checkStillLost,
+  lossesOfRestore,
+  newerCopyWarnings,
+  withStateOfHome,
+  withTimeOfReplacement,
+} from './restore-losses.js';
 import {
   checkGroups,
   choosePatroniFiles,
@@ -138,6 +144,7 @@ export class RestorePlanner {
     const isUndo = request.mode === RestoreMode.UNDO;
     const checkNewest = isUndo ? checkUndoIsNewest : checkNoSuccessor;
     for (const volume of switched) deps.store.view((tx) => checkNewest(tx, volume, copies));
+    if (this.#lost.size > 0 && request.from === undefined) checkStillLost(affected, copies);
     const dated = isUndo ? affected.map((restored) => withTimeOfReplacement(restored, copies)) : affected;
     const changing = switches
       ? dated.map((restored) => withoutOutdatedFiles(withStateOfHome(restored, copies), this.#plan.id))

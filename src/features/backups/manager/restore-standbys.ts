@@ -12,7 +12,7 @@ import {
 } from '../../../api/index.js';
 import { argv, commandLine, listOf, MINUTE_MS, refusal } from '../../../base/index.js';
 import type { ReadTransaction } from '../../../store/index.js';
-import { isNodeLost, nodeName, whatMovesWith } from '../../data/manager/index.js';
+import { hasLostFiles, intactCompanions, nodeName, whatMovesWith } from '../../data/manager/index.js';
 import {
   dataRecord,
   majorVersionOf,
@@ -20,7 +20,6 @@ import {
   serverImageOf,
   standbyName,
   usableStandby,
-  wasRemoved,
 } from '../../data/model/index.js';
 import { lastBackups } from '../model/index.js';
 import type { RestoreDeps } from './restore-jobs.js';
@@ -39,8 +38,8 @@ export async function chooseStandbys(
 ): Promise<void> {
   const { request, notices, standbys } = plan;
   if (!mayFailOver(request)) return;
-  const lost = store.view((tx) => lostWithStandbys(tx, wanted));
-  for (const [nodeId, own] of Map.groupBy(lost, (one) => one.nodeId)) {
+  const candidates = store.view((tx) => standbysOfLost(tx, wanted));
+  for (const [nodeId, own] of Map.groupBy(candidates, (one) => one.nodeId)) {
     const volumes = own.map(({ volume }) => volume);
     const [name, trouble] = store.view((tx) => [nodeName(tx, nodeId), nodeTrouble(tx.get('node', nodeId))] as const);
     const fact = `has a standby copy of ${listOf(volumes, Infinity)}`;
@@ -66,6 +65,28 @@ export async function chooseStandbys(
         standbys.set(volume, { nodeId, atMs });
       }
     }
+  }
+  store.view((tx) => settleIntactVolumes(tx, plan));
+}
+
+/**
+ * An intact volume takes its standby only to follow a lost one that is mounted with it. That costs its last writes, so
+ * the user has to name it.
+ */
+function settleIntactVolumes(tx: ReadTransaction, { request, standbys }: Planning): void {
+  const lost = [...standbys.keys()].filter((volume) => hasLostFiles(tx, volume));
+  const following = whatMovesWith(tx, lost);
+  for (const volume of standbys.keys()) if (!following.includes(volume)) standbys.delete(volume);
+  for (const [volume, { nodeId, atMs }] of standbys) {
+    const intact = lost.includes(volume) ? intactCompanions(tx, [volume]) : [];
+    if (intact.every((one) => request.volumes.includes(one))) continue;
+    const all = commandLine(argv`swarmctl data restore ${whatMovesWith(tx, [volume]).toSorted()}`);
+    const home = nodeName(tx, dataRecord(tx, volume)?.nodeId ?? '');
+    throw refusal(
+      `${nodeName(tx, nodeId)} has a standby copy of ${volume} as of ${minuteText(atMs)}, and ` +
+        `${listOf(intact, Infinity)} would have to go there too, without later writes: for that, run ${all}; ` +
+        `to do without the standby copy, add --to ${home}`,
+    );
   }
 }
 
@@ -105,13 +126,12 @@ function mayFailOver({ mode, snapshot, from, repository, method }: RestoreReques
   return mode === RestoreMode.REPLACE && !namesBackup;
 }
 
-/** Volumes that are mounted together go to the standby's node only if none of them would leave current files behind. */
-function lostWithStandbys(tx: ReadTransaction, wanted: readonly string[]) {
-  const records = wanted.flatMap((first) => {
-    const together = whatMovesWith(tx, [first]).flatMap((volume) => dataRecord(tx, volume) ?? []);
-    const isLost = together.every((record) => isNodeLost(tx, record.nodeId) || wasRemoved(record));
-    return isLost ? together : [];
-  });
+/** The standby copies of the wanted volumes that are lost, and of those that are mounted together with a lost one. */
+function standbysOfLost(tx: ReadTransaction, wanted: readonly string[]) {
+  const records = wanted
+    .filter((volume) => hasLostFiles(tx, volume))
+    .flatMap((volume) => whatMovesWith(tx, [volume]))
+    .flatMap((volume) => dataRecord(tx, volume) ?? []);
   const byVolume = new Map(records.map((record) => [record.volume, usableStandby(record)]));
   return [...byVolume].flatMap(([volume, standby]) =>
     standby === undefined ? [] : { volume, nodeId: standby.nodeId },

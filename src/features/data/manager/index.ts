@@ -7,6 +7,7 @@ export { supplyImage, type SupplyDeps } from './move-images.js';
 export { checkNoSuccessor, checkUndoIsNewest, successorWarnings } from './old-copy-rules.js';
 export { finalRefusal, isFinalRefusal, type Replacer, type Arrival } from './replacer.js';
 export { beingRestoredError, nodeName, whatMovesWith } from './rules.js';
+export { hasLostFiles, intactCompanions } from './standbys/findings.js';
 export { followersOf, keepsStandbys } from './standbys/units.js';
 export { servicesTiedTo } from './users.js';
 export { isNodeLost } from '../model/index.js';

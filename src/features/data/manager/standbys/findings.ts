@@ -27,7 +27,7 @@ import {
   wasRemoved,
 } from '../../model/index.js';
 import type { LastBackupLookup } from '../../model/last-backup.js';
-import { nodeName } from '../rules.js';
+import { nodeName, whatMovesWith } from '../rules.js';
 
 /** One finding for each stack with a standby copy that is missing or old. A lost node has a finding of its own. */
 export function standbyFindings(tx: ReadTransaction, records: readonly DataRecord[]): readonly Finding[] {
@@ -78,14 +78,28 @@ export function failoverRemedy(
   );
 }
 
-/** `--stack` covers only the volumes that the stack's services mount by now. */
+/** Whether the volume's node is lost, or was last seen without its files. */
+export function hasLostFiles(tx: ReadTransaction, volume: string): boolean {
+  const record = dataRecord(tx, volume);
+  return record !== undefined && (isNodeLost(tx, record.nodeId) || wasRemoved(record));
+}
+
+/** The volumes that still have their files, and would have to follow these to another node. */
+export function intactCompanions(tx: ReadTransaction, volumes: readonly string[]): readonly string[] {
+  return whatMovesWith(tx, volumes).filter(
+    (volume) => !volumes.includes(volume) && dataRecord(tx, volume) !== undefined && !hasLostFiles(tx, volume),
+  );
+}
+
+/** `--stack` covers only the volumes that are lost, and that the stack's services mount by now. */
 function failoverCommand(tx: ReadTransaction, records: readonly DataRecord[]): Argv {
   const stack = records[0]?.stack ?? '';
   const volumes = records.map(({ volume }) => volume);
   const isOfStack = (service: Service): boolean => isDeclared(service) && stackOf(service.spec) === stack;
-  return volumes.every((volume) => servicesOf(tx, [volume]).some(isOfStack))
+  const intact = intactCompanions(tx, volumes);
+  return intact.length === 0 && volumes.every((volume) => servicesOf(tx, [volume]).some(isOfStack))
     ? argv`swarmctl data restore --stack ${stack}`
-    : argv`swarmctl data restore ${volumes}`;
+    : argv`swarmctl data restore ${[...intact, ...volumes]}`;
 }
 
 /** The standby copies of removed volumes, if their tasks are to continue on other files. */
