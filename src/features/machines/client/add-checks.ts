@@ -1,15 +1,15 @@
 import { DEFAULT_VXLAN_PORT } from '../../../api/index.js';
-import { splitHostPort } from '../../../base/index.js';
+import { refusal, splitHostPort } from '../../../base/index.js';
 import type { Connection, Report } from '../../connection.js';
 import type { NetworkOptionsEvent } from '../../encryption/client/network-options.js';
 import { isPublicHost } from '../../encryption/model/index.js';
-import { chooseAddress, type AddressChoice } from './checks.js';
+import { chooseAddress, nodeIdOf, type AddressChoice } from './checks.js';
 import type { Build, Facts, Machine, PackageFile, RestoredSwarm, RestoreSource, Workstation } from './machine.js';
 import { choosePackage } from './packages.js';
 import { portProblems, type Peer } from './ports.js';
 import { sshTargetOf, type SshTarget } from './ssh-target.js';
 import type { MachineEvent } from './steps.js';
-import type { SwarmView } from './swarm-view.js';
+import type { SshPeer, SwarmView } from './swarm-view.js';
 
 /** The most nodes that the port check includes. More would make it slow, and `cluster doctor` tests them all. */
 const PEERS_MAX = 32;
@@ -142,24 +142,42 @@ async function checkPorts(
   address: string,
   { hasNetworkProcess }: Facts,
 ): Promise<readonly string[]> {
-  const { connection, workstation, machine, request, swarm, report } = adding;
+  const { machine, request, swarm, report } = adding;
   await report({ kind: 'testing ports', address });
   await using connections = new AsyncDisposableStack();
   // A machine that returns with its old state may still be listed as a node. It is not its own peer.
   const others = swarm?.peers.filter(({ host }) => host !== address) ?? [];
   const peers: Peer[] = [];
-  for (const [at, { ssh, ...peer }] of others.slice(0, PEERS_MAX).entries()) {
-    const target = at < PEERS_BY_SSH_MAX ? sshTargetOf(ssh ?? '') : undefined;
-    const failed = async (error: unknown): Promise<undefined> => {
-      connection.signal.throwIfAborted();
-      await report({ kind: 'peer failed', name: peer.name, error });
-    };
-    const reached = target && (await workstation.connect(target, false, connection.signal).catch(failed));
-    peers.push({ ...peer, machine: connections.use(reached) });
+  for (const [at, peer] of others.slice(0, PEERS_MAX).entries()) {
+    peers.push({ ...peer, machine: at < PEERS_BY_SSH_MAX ? await reachPeer(adding, peer, connections) : undefined });
   }
   const silent = others.length - peers.filter((peer) => peer.machine !== undefined).length;
   if (silent > 0) await report({ kind: 'peers without ssh', count: silent });
   const isManager = swarm === undefined || request.manager === true;
   const dataPort = swarm?.dataPort ?? DEFAULT_VXLAN_PORT;
   return await portProblems(machine, { address, isManager, dataPort, hasNetworkProcess }, peers);
+}
+
+/**
+ * Logs in to the peer's machine, if one of its addresses leads there. Any other machine would test the wrong path, and
+ * one that takes part twice would wait for its own lock.
+ */
+async function reachPeer(
+  { connection: { signal }, workstation, report }: AddContext,
+  { id, name, ssh }: SshPeer,
+  connections: AsyncDisposableStack,
+): Promise<Machine | undefined> {
+  let error: unknown;
+  for (const target of ssh.flatMap((text) => sshTargetOf(text) ?? [])) {
+    try {
+      const machine = connections.use(await workstation.connect(target, false, signal));
+      if (nodeIdOf(await machine.gatherFacts()) === id) return machine;
+      error = refusal(`${target.text} is another machine`);
+    } catch (failure) {
+      signal.throwIfAborted();
+      error = failure;
+    }
+  }
+  if (error !== undefined) await report({ kind: 'peer failed', name, error });
+  return undefined;
 }

@@ -205,6 +205,22 @@ describe('node add', () => {
     await ok('--context prod node add m3 --no-port-check');
   });
 
+  it('adds the machine of the context while another manager answers for it, and tests from that one', async () => {
+    fleet.contexts.set('prod', 'ssh://root@m2');
+    fleet.closed.add('m2 4789/udp');
+    expect(await refused(JOIN)).toContain('m1 (10.0.0.1) cannot reach 4789/udp');
+    fleet.closed.clear();
+    expect(await ok(JOIN)).not.toContain('cannot help');
+  });
+
+  it('adds a machine that has taken over the ssh address of a node', async () => {
+    await ok(JOIN);
+    fleet.machines.set('m2', fleet.add('m3'));
+    expect(await ok('--context prod node add m3')).toContain(
+      'm2 cannot help with the test: root@m2 is another machine',
+    );
+  });
+
   it('takes the ports of its own network process, which outlives a wiped state, for no other program', async () => {
     m2.busyPorts = ['2377/tcp', '7946/tcp', '7946/udp', '4789/udp'];
     expect(await refused(JOIN)).toContain('7946/tcp, 7946/udp, 4789/udp: stop it');
@@ -215,7 +231,7 @@ describe('node add', () => {
   });
 
   it('says which ports it could not test', async () => {
-    fleet.contexts.set('prod', 'ssh://root@gone');
+    fleet.machines.delete('m1');
     expect(await ok(JOIN)).toMatch(/m1 cannot help.*\n.*tested only after the join for 1 of the nodes/);
   });
 

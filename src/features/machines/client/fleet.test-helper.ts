@@ -211,6 +211,7 @@ export class FakeMachine implements Machine {
 
   async probe(plan: ProbePlan, meanwhile?: () => Promise<void>): Promise<ProbeResult> {
     const { closed, sending, machines } = this.fleet;
+    if (sending.has(this)) throw refusal('another command has been changing this machine for 15 minutes');
     sending.set(this, plan);
     await meanwhile?.();
     const open = plan.listen.map(portText).filter((port) => !closed.has(`${this.name} ${port}`));

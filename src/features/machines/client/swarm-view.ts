@@ -23,11 +23,17 @@ import { SSH_LABEL } from '../model/index.js';
 import type { MemberSummary, NodeSummary } from './machine.js';
 import type { Peer } from './ports.js';
 
+export interface SshPeer extends Peer {
+  readonly id: string;
+  /** Where ssh may reach it, the best guess first. Each may lead to another machine. */
+  readonly ssh: readonly string[];
+}
+
 /** The swarm that a machine is to join. */
 export interface SwarmView {
   readonly nodeIds: readonly string[];
   /** The nodes that are up. Those with an ssh address come first. */
-  readonly peers: readonly (Peer & { readonly ssh: string | undefined })[];
+  readonly peers: readonly SshPeer[];
   readonly managers: readonly string[];
   readonly tokens: { readonly worker: string; readonly manager: string };
   readonly dataPort: number;
@@ -38,7 +44,7 @@ export interface SwarmView {
   readonly clockAheadMs: number;
 }
 
-/** @param contextHost the host of the docker context, which is the manager that answers. */
+/** @param contextHost the host of the docker context, which is the manager that answers, unless another stands in. */
 export async function viewSwarm(connection: Connection, contextHost: string | undefined): Promise<SwarmView> {
   const { control, operator, call, clock } = connection;
   const { nodes } = await control.listNodes({}, call);
@@ -52,11 +58,12 @@ export async function viewSwarm(connection: Connection, contextHost: string | un
     .filter(({ status }) => status?.state === NodeStatus_State.READY)
     .map((node) => {
       const asked = node.id === self?.nodeId && contextHost?.startsWith('ssh://') === true ? contextHost : undefined;
-      return { ...peerOf(node), ssh: asked ?? node.spec?.annotations?.labels[SSH_LABEL] };
+      const ssh = [asked, node.spec?.annotations?.labels[SSH_LABEL]].filter((text) => text !== undefined);
+      return { ...peerOf(node), id: node.id, ssh };
     });
   return {
     nodeIds: nodes.map(({ id }) => id),
-    peers: peers.toSorted((a, b) => Number(a.ssh === undefined) - Number(b.ssh === undefined)),
+    peers: peers.toSorted((a, b) => Number(a.ssh.length === 0) - Number(b.ssh.length === 0)),
     managers: managerAddresses(nodes),
     tokens,
     dataPort: cluster?.VXLANUDPPort || DEFAULT_VXLAN_PORT,
