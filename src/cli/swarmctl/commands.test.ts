@@ -208,7 +208,7 @@ describe('nodes', () => {
     expect(spec()).toMatchObject({ availability: 1 });
     await world.run('node activate alpha');
     expect(spec()).toMatchObject({ availability: 0 });
-    await world.run('node promote alpha');
+    expect(await world.runInTime('node promote alpha')).toMatchObject({ code: 1, out: 'alpha\n' });
     expect(spec()).toMatchObject({ desiredRole: NodeRole.MANAGER });
     await world.run('node update alpha --add-label disk=ssd,rack=1 --rm-label zone');
     expect(spec()).toMatchObject({ annotations: { labels: { disk: 'ssd', rack: '1' } } });
@@ -237,7 +237,7 @@ describe('nodes', () => {
         .map((line) => line.split('ACTIVE')[1]?.trim() ?? '');
     expect(await standing()).toEqual(['REACHABLE *', 'UNKNOWN']);
     expect(await world.run('node demote beta')).toMatchObject({ code: 0 });
-    await world.run('node promote beta');
+    await world.runInTime('node promote beta');
     world.members = [...world.members, groupMember('node2', '10.0.0.2', { reachable: false })];
     expect(await standing()).toEqual(['REACHABLE *', 'UNREACHABLE']);
     expect((await world.run('node inspect beta')).out).toMatch(/Raft status +: UNREACHABLE\n +Leader +: no\n/);

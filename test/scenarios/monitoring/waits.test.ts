@@ -2,19 +2,30 @@ import { expect, it } from 'vitest';
 
 import { create, NetworkSpecSchema, ResourceAllocator, TaskState, taskState } from '../../../src/api/index.js';
 import { NEVER } from '../../../src/base/index.js';
+import { TestWorld } from '../../../src/cli/swarmctl/world.test-helper.js';
 import { createClient } from '../../../src/rpc/index.js';
+import type { SimCluster } from '../../../src/sim/cluster.js';
 import { CONTROL_SOCKET } from '../../../src/sim/machine.js';
+import { by } from '../../../src/store/index.js';
 import { swarm } from '../harness/operated-swarm.js';
 
 const CALL = { signal: NEVER };
+
+/** These commands wait, so they need the clock of the cluster. */
+function changeRole(cluster: SimCluster, args: string) {
+  const channel = cluster.network.host(cluster.manager.host).dialSocket(CONTROL_SOCKET);
+  return cluster.wait(Object.assign(new TestWorld(), { channel, clock: cluster.clock }).run(`node ${args}`), 120_000);
+}
 
 it('names the address at which the leader cannot reach a promoted node, until it joins', async () => {
   const { cluster, run, findings } = await swarm();
   // Nothing listens on the advertised port, as behind a firewall.
   const worker = cluster.addWorker({ advertiseRemoteApi: '10.0.0.2:2399' });
   await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
-  await run(`node promote ${worker.nodeId}`);
-  await cluster.step(30_000);
+  expect(await changeRole(cluster, `promote ${worker.nodeId}`)).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('has not joined the managers'),
+  });
   expect(await findings()).toMatchObject([
     { code: 'manager-cannot-join', why: expect.stringContaining('10.0.0.2:2399') },
   ]);
@@ -22,12 +33,21 @@ it('names the address at which the leader cannot reach a promoted node, until it
   await cluster.step(30_000);
   expect(await findings()).toEqual([]);
 
-  await run(`node promote ${worker.nodeId}`);
+  await changeRole(cluster, `promote ${worker.nodeId}`);
   await cluster.step(30_000);
   await cluster.stop(worker);
   cluster.start(worker, { advertiseRemoteApi: worker.addr });
   await cluster.step(30_000);
   expect((await findings()).map(({ code }) => code)).not.toContain('manager-cannot-join');
+});
+
+it('has promoted a node when the command ends, so that the only other manager can be demoted next', async () => {
+  const { cluster } = await swarm();
+  const [first] = cluster.view((tx) => tx.find('node', by.all()));
+  const worker = cluster.addWorker();
+  await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
+  expect(await changeRole(cluster, `promote ${worker.nodeId}`)).toMatchObject({ code: 0, err: '' });
+  expect(await changeRole(cluster, `demote ${first?.id}`)).toMatchObject({ code: 0 });
 });
 
 it.each([
@@ -43,7 +63,7 @@ it.each([
   await cluster.wait(worker.life?.node.ready ?? Promise.resolve());
   // The node can still replace its certificate.
   worker.disk.capacityBytes = worker.disk.usedBytes + 8_192 + freeBytes;
-  await run(`node promote ${worker.nodeId}`);
+  await changeRole(cluster, `promote ${worker.nodeId}`);
   await cluster.step(30_000);
   expect(await run('node ls')).toMatchObject({ code: 0 });
   expect(await findings()).toContainEqual(

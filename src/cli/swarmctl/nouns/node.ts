@@ -13,7 +13,7 @@ import {
   shownNodeName,
   type NodeSpec,
 } from '../../../api/index.js';
-import { Code, compareTexts, isSwarmError, pollUntil } from '../../../base/index.js';
+import { Code, compareTexts, isSwarmError, pollUntil, SwarmError } from '../../../base/index.js';
 import { listCopies } from '../../../features/data/client/copies.js';
 import { refusedRemovalAdvice, removalAdvice, type NodeAdvice } from '../../../features/data/client/node-advice.js';
 import { memberAdviceFor, volumesOn } from '../../../features/data/client/node-volumes.js';
@@ -43,6 +43,7 @@ const COLUMNS: readonly Column[] = [
   { title: 'Manager Status', weight: 4, widthMin: 11 },
 ];
 
+const PROMOTION = { periodMs: 200, timeoutMs: 60_000 };
 const DEMOTION = { periodMs: 200, timeoutMs: 15_000 };
 
 /** Commands that set one property. */
@@ -53,7 +54,6 @@ const SETTERS: readonly (readonly [command: string, description: string, change:
     'Stop scheduling new tasks on nodes; running tasks stay',
     setting({ availability: NodeSpec_Availability.PAUSE }),
   ],
-  ['promote', 'Promote nodes to managers', setting({ desiredRole: NodeRole.MANAGER })],
 ];
 
 function setting(change: Partial<NodeSpec>): (spec: NodeSpec) => NodeSpec {
@@ -69,6 +69,9 @@ export function addNodeCommands(program: Program, world: World): void {
       forEach(session, nodes, (given) => changeNode(session, given, change)),
     );
   }
+  noun.command({ usage: 'promote <nodes...>', description: 'Promote nodes to managers' }, (session, nodes) =>
+    forEach(session, nodes, (given) => promote(session, given)),
+  );
   noun.command({ usage: 'demote <nodes...>', description: 'Demote managers to workers' }, demote);
   addDrainCommand(noun, changeNode);
   addNodeTop(noun);
@@ -95,6 +98,18 @@ export function addNodeCommands(program: Program, world: World): void {
       options: [new Option('-f, --force', 'remove even if the node is up'), loseOption()],
     },
     (session, nodes, flags) => forEach(session, nodes, (given) => remove(session, given, flags)),
+  );
+}
+
+/** Waits until the node is in the quorum, because users demote or stop another manager next. */
+async function promote(session: Session, given: string): Promise<void> {
+  const { clock, signal } = session;
+  await changeNode(session, given, setting({ desiredRole: NodeRole.MANAGER }));
+  const poll = async () => (await resolveNode(session, given)).managerStatus;
+  if (await pollUntil(poll, { ...PROMOTION, clock, signal })) return;
+  throw new SwarmError(
+    Code.DEADLINE_EXCEEDED,
+    `node ${given} has not joined the managers yet, and joins when it can: swarmctl cluster doctor says what it lacks`,
   );
 }
 
