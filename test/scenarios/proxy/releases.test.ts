@@ -634,6 +634,42 @@ describe('a bad version that is replaced during its watch', () => {
   });
 });
 
+describe('a version to which the swarm goes back during its watch', () => {
+  /** Deploys web:2 and a version that fails. Afterwards, the requests of web:2 get this answer. */
+  async function restored(failing: string, answer: Answer, shop?: Shop) {
+    const world = await begin(shop);
+    const { app, seen, deploy, images, until, pass } = world;
+    app.script = ({ spec, jobIteration }) =>
+      imageOf(spec) === 'web:crash' && jobIteration === undefined ? { runMs: 100, exitCode: 1 } : {};
+    app.ofNew = ({ spec }) => (imageOf(spec) === 'web:error' ? ERROR : GOOD);
+    expect(await deploy('web:2')).toMatchObject({ code: 0 });
+    expect(await deploy(failing)).toMatchObject({ code: 1 });
+    await until(() => images() === 'web:2');
+    await pass(20_000);
+    seen.started.length = 0;
+    app.ofNew = () => answer;
+    await pass(180_000);
+    return world;
+  }
+
+  it.each(['web:crash', 'web:error'])('is undone too if it fails after %s', async (failing) => {
+    const { images, findings } = await restored(failing, ERROR);
+    expect([images(), images('shop_worker')]).toEqual(['web:1', 'web:1']);
+    expect(await findings()).toMatchObject([{ code: 'stack-went-back', why: expect.stringMatching(COUNTS) }]);
+  });
+
+  it('stays if it is sound', async () => {
+    const { images, reach, revisions } = await restored('web:error', GOOD);
+    await reach(OVER);
+    expect([images(), revisions().at(-1)]).toEqual(['web:2', 'good']);
+  });
+
+  it('gets no older task beside it on the schema of a further migration', async () => {
+    const { seen } = await restored('web:error', ERROR, { hasMigration: true });
+    expect(seen.started).not.toContain('shop_web web:1');
+  });
+});
+
 it('measures no release by the slow answers of one that was undone, although a revert came in between', async () => {
   const { app, deploy, images, until, pass } = await begin();
   app.ofNew = () => ({ status: 200, seconds: 3 });

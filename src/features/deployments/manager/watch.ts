@@ -43,6 +43,7 @@ import {
 import { judgeUrls, type CheckUrls } from './judge-urls.js';
 import { judgeIn, readAhead, type TasksRead } from './judge.js';
 import { orphanedParts, writeNextPart, type WriteDeps } from './parts.js';
+import { resumeWatches } from './releases/resume.js';
 
 /**
  * The interval at which a running deployment is judged. It grows with the deployment's age (`POLL_MS_PER_MS`) and with
@@ -184,6 +185,7 @@ export class DeploymentWatch implements Reconciler {
       if (revision?.hasRun === false && doOthersRun(tx, judged, this.deps.clock.nowMs()))
         markRevision(tx, revision, 'ran');
     }
+    if (isFinished(judged)) resumeWatches(tx, judged.stack, this.deps.clock.nowMs(), this.deps.random);
     return judged;
   }
 

@@ -45,9 +45,14 @@ const releasesByService = cached((services: DeployedService[]) =>
   ),
 );
 
-/** The deployment whose releases are in force. Later changes of single services, such as scaling, do not end them. */
+/**
+ * The deployment whose releases are in force, or the rollback that has resumed their watch. Later changes of single
+ * services, such as scaling, do not end them.
+ */
 export function releasingDeployment(history: readonly Deployment[]): Deployment | undefined {
-  return history.findLast(({ origin }) => origin === Deployment_Origin.DEPLOY);
+  return history.findLast(
+    ({ origin, services }) => origin === Deployment_Origin.DEPLOY || services.some(({ release }) => release),
+  );
 }
 
 /** The deployment with which a watch has begun, and whose way back undoes it. Later ones only continue that watch. */

@@ -46,7 +46,7 @@ export type Traffic = Pick<ReleaseTraffic, 'requestsPerSecond' | 'lastHour' | 't
 /**
  * Gives a release to each service of a written deployment that still runs tasks of another version. A service that
  * it leaves unchanged stays under its watch, unless a job changes: the old version has not run on that job's schema.
- * Rollbacks are never judged.
+ * A rollback begins no release.
  */
 export function withReleases(tx: ReadTransaction, deployment: Deployment, traffic: Traffic | undefined): Deployment {
   if (deployment.origin !== Deployment_Origin.DEPLOY) return deployment;
@@ -59,9 +59,7 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
   );
   const repeated = before && isUnchangedSince(tx, before) ? before : undefined;
   const earlier = new Map(releasedServices(before).map((entry) => [entry.serviceId, entry]));
-  const migrates = deployment.services.some(
-    ({ isJob: isAJob, change }) => isAJob && (change === CREATED || change === UPDATED),
-  );
+  const migrates = changesAJob(deployment);
   const services = deployment.services.map((entry) => {
     const service = tx.get('service', entry.serviceId);
     if (service === undefined) return entry;
@@ -76,6 +74,10 @@ export function withReleases(tx: ReadTransaction, deployment: Deployment, traffi
   });
   if (repeated === undefined || !services.some(({ release }) => release)) return { ...deployment, services };
   return { ...deployment, services, wayBack: repeated.wayBack, wayBackPrunes: repeated.wayBackPrunes };
+}
+
+export function changesAJob({ services }: Deployment): boolean {
+  return services.some(({ isJob: isAJob, change }) => isAJob && (change === CREATED || change === UPDATED));
 }
 
 /** Whether nothing but scaling has changed the stack since the deployment. */

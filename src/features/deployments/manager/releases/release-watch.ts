@@ -32,6 +32,7 @@ import {
 import { isActive } from './effects.js';
 import { lookAt, type Followed, type Look, type LookDeps } from './looks.js';
 import { stopOldTask } from './old-task.js';
+import { resumeWatches } from './resume.js';
 import { asksForRelease, isInForce, putUpdateRelease, releaseOfUpdate, rollBackUpdate } from './single-updates.js';
 import { isCutShort, isLeaving, isOfRelease, replicaCount, type Subject } from './tasks.js';
 
@@ -170,7 +171,8 @@ export class ReleaseWatch implements Reconciler {
       }));
       putDeployment(tx, this.deps.random, { ...deployment, services });
     }
-    return { pauseMs, tasks };
+    const hasResumed = resumeWatches(tx, stack, this.deps.clock.nowMs(), this.deps.random);
+    return { pauseMs: hasResumed ? 0 : pauseMs, tasks };
   }
 }
 
