@@ -124,6 +124,18 @@ it('is renewed by a deployment, waits for the end of a hold, and expires under a
   expect(objects()).toEqual(before);
 });
 
+it('is removed by the command that an unfinished removal prints', async () => {
+  const { cluster, worker, run, deploy, volumes } = await begin();
+  await deploy('shop-pr-1', 60);
+  cluster.crash(worker, 'machine');
+  const [, command = ''] = /and run:\s+swarmctl (.*)/.exec(await run('stack rm shop-pr-1 --timeout 2s', 1)) ?? [];
+  expect(command).toBe('stack rm --volumes shop-pr-1');
+  cluster.start(worker);
+  await cluster.step(20_000);
+  await run(`${command} --yes`);
+  expect(volumes()).toEqual(['shop_pg']);
+});
+
 it('leaves nothing of 50 previews', async () => {
   const { cluster, run, deploy, objects } = await begin();
   const before = objects();

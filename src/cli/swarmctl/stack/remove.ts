@@ -89,7 +89,7 @@ export async function removeAndShow(
   await removeStack(session, stack, tell).catch(async (error: unknown) => {
     if (begun.kept === undefined) throw error;
     for (const line of keptLines()) await report.print(line);
-    const command = commandLine(argv`swarmctl stack rm ${listed?.flag ?? []} ${stack}`);
+    const command = commandLine(['swarmctl', 'stack', 'rm', ...(listed ? [listed.flag] : []), ...argv`${stack}`]);
     const next = { text: 'to continue, fix any errors, and run', command };
     report.explain({ interruption: 'interrupted', standing: [`stack ${stack} is not removed yet`], next });
     throw error instanceof RemovalsRefused ? new SwarmError(Code.ABORTED, refusals.join('; ')) : error;
