@@ -159,6 +159,16 @@ describe('a version that has failed on another member', () => {
     expect(images()).toEqual(OLD);
   });
 
+  it('is not blamed for a member whose node is lost while it starts', async () => {
+    await run(...members('db:1'), DEPLOY, 'advance 1m', 'image db:2 start=30s');
+    const before = nodes();
+    await run(...members('db:2'), 'deploy --detach', 'advance 15s');
+    await run(`lose ${before.find((node) => !nodes().includes(node))}`, 'advance 3m');
+    expect(images()).toEqual(['db:1', 'db:1']);
+    expect(await findings()).toMatch(/update-waits: .* which is down: repair that member/);
+    expect(await findings()).not.toContain('service logs');
+  });
+
   it('is rolled back on the last healthy one, which may be the cause', async () => {
     await run(...members('db:1'), DEPLOY, 'advance 1m', ...members('db:2'), DEPLOY);
     await run('image db:1 start=5s unhealthy', 'image db:2 start=5s unhealthy');

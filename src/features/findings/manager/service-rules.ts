@@ -150,12 +150,18 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
   const sinceMs = msFromTimestamp(service.updateStatus?.startedAt);
   if (member === undefined || !isStuck(member) || nowMs - sinceMs < LACK_MS) return undefined;
   const name = nameOf(service);
+  const causeId = member.hasFailed ? undefined : lostNodeCauseId({ tx, service: member.service }, [member.replica]);
   const wait = {
     code: 'update-waits',
     what: `the update of ${name} waits for ${memberWords(member)}`,
     sinceMs,
     follows: [serviceFindingId(nameOf(member.service))],
+    ...(causeId !== undefined && { causeId }),
   } as const;
+  if (member.hasNewVersion && causeId !== undefined) {
+    const why = `${member.name} has lost its node before the new version was seen to work there`;
+    return { ...wait, why, ...remedy('repair that member', rollbackRemedy(tx, service, nowMs, 'or go back:')) };
+  }
   if (member.hasNewVersion) {
     const why = `the new version has not worked on ${member.name}, and would take the healthy members down too`;
     const logs = argv`swarmctl service logs ${nameOf(member.service)}`;
@@ -165,7 +171,6 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
       ...remedy('see', logs, 'then correct it', rollbackRemedy(tx, service, nowMs, 'or go back:')),
     };
   }
-  const causeId = lostNodeCauseId({ tx, service: member.service }, [member.replica]);
   return {
     ...wait,
     why: `${memberOf(service)} would lack another member`,
@@ -173,7 +178,6 @@ function waitingMember({ tx, service, nowMs }: ServiceFacts): Problem | undefine
       `${member.kind === 'stopped' ? 'start' : 'repair'} that member; or, to update this one anyway:`,
       argv`swarmctl service update ${name} --label-rm ${MEMBER_OF_LABEL}`,
     ),
-    ...(causeId !== undefined && { causeId }),
   };
 }
 
