@@ -49,6 +49,13 @@ describe('a deployment', NEEDS_OTHER_USERS, () => {
     expect([await live(), stage.starts]).toEqual([before, ['shop_web']]);
   });
 
+  it('of a preview is refused if it would send a file that git ignores', async () => {
+    const ignored = new Set(['conf/key']);
+    const checkout = project('conf:ro', { 'conf/app.ini': 'a' }, { 'conf/key': 'k' }, { ignored });
+    await expect(stage.deploy(checkout, ['--preview', '1h'])).rejects.toThrow(/files that git ignores.* conf\/key/s);
+    expect(stage.starts).toEqual([]);
+  });
+
   it('leaves data that the user has fetched or changed, until the user takes that version', async () => {
     await stage.deploy(project('db.json data', { 'data/start.db': '\0' }, { 'db.json': '[]' }));
     for (const path of ['db.json', 'data/start.db']) await stage.write(path, '[1, 2]');

@@ -38,6 +38,7 @@ import { noteVolumesOfRenamed } from '../model/unmatched-containers.js';
 import type { ProjectDeps } from './compose-cli.js';
 import { adoptVariables } from './import-variables.js';
 import { checkPreviewEnvFiles } from './preview-env-files.js';
+import { checkIgnoredFiles, previewSource } from './preview-ignored-files.js';
 import { checkEnvFiles, noteOverrides } from './variable-checks.js';
 
 /** The project as its files describe it, adjusted to what `docker compose up` has created on the nodes. */
@@ -117,6 +118,7 @@ async function openPreview(
   remarks.add(readRemarks);
   const envFiles = await checkEnvFiles(deps, project, isFirst, remarks);
   const withheldFiles = await checkPreviewEnvFiles(deps, project, remarks);
+  await checkIgnoredFiles(project, previewSource(deps, withheldFiles), remarks);
   const targetFacts = { isPreview: true, isRemote: true, adopted: undefined };
   const ofVariables = { variables: [], overridden, envFiles, withheldFiles };
   return { project: asPreview(project, remarks), targetFacts, candidates: [], ...ofVariables };
