@@ -36,6 +36,7 @@ it.each([
   ['knows those members although their backup job was removed last', 7901338],
   ['is not certain that a standby has more than the older copy', 8000144],
   ['does not call a left copy the only one if the backup may be of it', 9200276],
+  ['advises no restore of a stack whose lost node has joined again', 9840010],
 ])('%s (seed %i)', async (_, seed) => {
   const { seen } = await runCopies({ seed, tailLines: 60 });
   expect(seen?.rows).toBeGreaterThan(0);

@@ -35,6 +35,7 @@ import {
 } from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
 import { freeNodes, memberPlaces, type MemberPlace } from '../model/member-nodes.js';
+import { rejoinedInStack } from './rejoined.js';
 import { withCompanions } from './rules.js';
 
 /** The members of all groups that the node has, or had before it was removed. */
@@ -127,7 +128,11 @@ function wasManager(tx: ReadTransaction, nodeId: string): boolean {
 function stackRemedy(tx: ReadTransaction, stack: string, backupOf: LastBackupLookup): Remedy {
   const volumes = lostInStack(tx, stack);
   const hint = byOutcome(tx, volumes, backupOf).empty === undefined ? '' : ' (--yes needs --allow-empty for that)';
-  return remedy(`to ${outcomeOf(tx, volumes, backupOf)}${hint}:`, argv`swarmctl data restore --stack ${stack}`);
+  const lost = lostVolumes(tx);
+  const command = rejoinedInStack(tx, stack).every((volume) => isRefilledByGroup(tx, volume, lost))
+    ? argv`swarmctl data restore --stack ${stack}`
+    : argv`swarmctl data restore ${volumes}`;
+  return remedy(`to ${outcomeOf(tx, volumes, backupOf)}${hint}:`, command);
 }
 
 /** Groups lost volumes by what a restore does with them. */

@@ -7,7 +7,6 @@ import {
   nodeArgument,
   reportedRemedy,
   stackOf,
-  type DataRecord,
   type MemberAdvice,
   type Node,
 } from '../../../api/index.js';
@@ -16,20 +15,11 @@ import { membersWith, objectsIn } from '../../../specs/member-health.js';
 import { hasMajorityWithout } from '../../../specs/member-rule.js';
 import { memberOf } from '../../../specs/members.js';
 import { by, type ReadTransaction } from '../../../store/index.js';
-import {
-  copiesOf,
-  dataRecord,
-  dataRecords,
-  departedMs,
-  homeName,
-  isNodeLost,
-  nodeTrouble,
-  rejoinedAs,
-  volumeUsers,
-} from '../model/index.js';
+import { copiesOf, dataRecord, dataRecords, departedMs, homeName, nodeTrouble, volumeUsers } from '../model/index.js';
 import type { LastBackupLookup } from '../model/last-backup.js';
 import type { MemberPlace } from '../model/member-nodes.js';
 import { departureRemedy, membersOn, replacementRemedy } from './member-remedy.js';
+import { hasRejoined } from './rejoined.js';
 import { withCompanions } from './rules.js';
 import { failoverRemedy, withStandbys } from './standbys/findings.js';
 
@@ -96,12 +86,6 @@ function otherVolumes(tx: ReadTransaction, nodeId: string, members: readonly Mem
     .filter((volume) => users.of(volume).length > 0 && !ofMembers.includes(volume))
     .filter((volume) => !restoredStacks.includes(stackOfVolume(volume)));
   return [...Map.groupBy(volumes, stackOfVolume).values()];
-}
-
-/** Such a volume has a finding and a remedy of its own. */
-export function hasRejoined(tx: ReadTransaction, record: DataRecord): boolean {
-  const isLost = isNodeLost(tx, record.nodeId);
-  return isLost && rejoinedAs(record, tx.get('node', record.nodeId), () => tx.find('node', by.all())) !== undefined;
 }
 
 /**

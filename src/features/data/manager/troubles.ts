@@ -38,7 +38,8 @@ import {
 import type { LastBackupLookup } from '../model/last-backup.js';
 import { memberPlaces, membersTiedTo } from '../model/member-nodes.js';
 import { additionRemedy, replacementRemedy } from './member-remedy.js';
-import { hasRejoined, olderCopiesRemedy, remedyForNode, removalRemedy } from './node-remedy.js';
+import { olderCopiesRemedy, remedyForNode, removalRemedy } from './node-remedy.js';
+import { hasRejoined } from './rejoined.js';
 import { withCompanions } from './rules.js';
 import { failoverRemedy } from './standbys/findings.js';
 

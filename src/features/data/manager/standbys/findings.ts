@@ -27,6 +27,7 @@ import {
   wasRemoved,
 } from '../../model/index.js';
 import type { LastBackupLookup } from '../../model/last-backup.js';
+import { rejoinedInStack } from '../rejoined.js';
 import { nodeName, whatMovesWith } from '../rules.js';
 
 /** One finding for each stack with a standby copy that is missing or old. A lost node has a finding of its own. */
@@ -97,7 +98,8 @@ function failoverCommand(tx: ReadTransaction, records: readonly DataRecord[]): A
   const volumes = records.map(({ volume }) => volume);
   const isOfStack = (service: Service): boolean => isDeclared(service) && stackOf(service.spec) === stack;
   const intact = intactCompanions(tx, volumes);
-  return intact.length === 0 && volumes.every((volume) => servicesOf(tx, [volume]).some(isOfStack))
+  const areOfStack = volumes.every((volume) => servicesOf(tx, [volume]).some(isOfStack));
+  return areOfStack && intact.length === 0 && rejoinedInStack(tx, stack).length === 0
     ? argv`swarmctl data restore --stack ${stack}`
     : argv`swarmctl data restore ${[...intact, ...volumes]}`;
 }
