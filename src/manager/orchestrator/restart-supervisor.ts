@@ -101,7 +101,9 @@ export class RestartSupervisor {
     if (!keepsVersion && this.#isCovered(tx, service, task)) return;
     const node = tx.get('node', task.nodeId);
     const incumbent = incumbentFor(tx, task);
-    const before = isStandingBy(task) ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
+    // The replacement of a task that has not been let start waits for the same tasks as that one did.
+    const wasHeld = isStandingBy(task) || task.desiredState === TaskState.READY;
+    const before = wasHeld ? tasksIn(tx, service, task).filter((other) => !isRunnable(other)) : [task];
     // A node that closes reports its tasks as stopped, so there is nothing to wait for.
     const hasClosed = isDown(node) && taskState(task) === TaskState.SHUTDOWN;
     const hold = {

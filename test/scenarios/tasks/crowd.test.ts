@@ -21,6 +21,11 @@ describe('many tasks that compete for resources, under faults', () => {
     for (const key of ['filled', 'taken', 'jobTasks'] as const) seen[key] += result[key];
   });
 
+  it('wait for the old task if the new one loses its node at the handover', async () => {
+    const { running } = await runCrowd({ seed: 9840032, ...SMALL_CROWD, ...traced });
+    expect(running).toBeGreaterThan(0);
+  });
+
   it('keep every rule in a large cluster', { timeout: 1_200_000 }, async () => {
     const { running } = await runCrowd({
       seed: 1,
